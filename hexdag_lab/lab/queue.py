@@ -47,11 +47,10 @@ from .queues.rating import rate
 from .queues.rules import ship_rules, warn_of_idle_names
 from .queues.sending import send
 from .queues.waits import KnownCases
-from .results import results_of, warn_user
+from .results import MAX_EAGER, results_of, warn_user
 from .run import Run
 from .waiting import awaited, wait
 
-MAX_EAGER = 200  #: cases whose results `wait` loads at once
 MAX_NAMED = 3  #: failed cases in a warning
 MAX_WARNED = 10  #: cancelled cases whose messages a warning names
 

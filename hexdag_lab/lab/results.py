@@ -21,6 +21,7 @@ from hexdag_lab.core.machine.execution.lost_results import lost
 from hexdag_lab.core.machine.execution.pruning import is_pruned
 from hexdag_lab.core.machine.explain.outdated import why_outdated
 from hexdag_lab.core.machine.explain.turns import failed_agents, why_no_plan
+from hexdag_lab.core.machine.queues.listing import is_listing
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.run import SETTLED, Failure, NodeState, RunStatus
 from hexdag_lab.core.runs.value import ValueRef
@@ -37,6 +38,7 @@ from .waiting import people_only, wait
 
 STORED_WITHIN = 10.0  #: seconds that going back waits for results which are being stored
 LAZY = 2**20  #: bytes from which a result is loaded only when it is used
+MAX_EAGER = 200  #: cases of a queue whose values and results are loaded at once
 _NAMED = 6  #: nodes that a warning names
 _PACKAGE = __name__.partition(".")[0]
 
@@ -50,6 +52,8 @@ def results_of(connection: Connection, view: RunView, *, readable: bool = False)
         if rec.result is not None and rec.result.size >= LAZY and _stays(connection, state, name, rec.result):
             read = partial(read_result, connection, view.id, name, rec.fence, rec.result)
             found[name] = connection.unread.promise(read, view.id, state.version)
+        elif is_listing(rec.result) and len(view.cases) > MAX_EAGER:  # they may be in many archived pages
+            found[name] = connection.unread.promise(partial(view.result, name), view.id, state.version)
         else:
             with suppress(*((HexdagError, OSError) if readable else ())):
                 found[name] = view.result(name)

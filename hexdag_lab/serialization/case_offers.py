@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Container, Iterable, Iterator, Mapping
 from dataclasses import replace
 from datetime import date
 from hashlib import sha256
@@ -16,7 +16,7 @@ from uuid import UUID
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.base.field_types import brief
 from hexdag_lab.core.base.wording import size
-from hexdag_lab.core.runs.cases import NO_VALUE, NewCase
+from hexdag_lab.core.runs.cases import NO_VALUE, NOT_READ, NewCase
 from hexdag_lab.core.runs.failure import Failure
 
 from . import stored, values
@@ -115,17 +115,16 @@ def batches(cases: Iterable[NewCase], max_bytes: int) -> Iterator[tuple[NewCase,
 
 
 def polled_cases(
-    result: Any, put: stored.WriteBlob | None, group: str = ""
-) -> tuple[Mapping[Any, Any], tuple[tuple[NewCase, ...], ...]]:
-    """Return the result of a source node without its bad cases, and all its cases in batches.
+    result: Any, put: stored.WriteBlob | None, group: str = "", *, flagged: Container[str] = ()
+) -> tuple[tuple[NewCase, ...], ...]:
+    """Return the cases in the result of a source node, in batches. A bad case has a `failure`, and no group.
 
-    A bad case has a `failure`, and no group.
+    The values of `flagged` keys are left out. A large one that differs in each poll would be a new blob each time.
     Raises `SchemaError` if the result is no dict, or if none of its keys can be used."""
     if not isinstance(result, Mapping):
         problem = f"the source of a queue must return a dict by key, not {type(result).__name__}"
         raise SchemaError(f'{problem}; return {{ticket["id"]: ticket for ticket in tickets}}, or {{}} for no case')
     ids = ContentIds()
-    sound = {}
     offers: dict[str, NewCase] = {}
     bad_keys = []
     for given, value in result.items():
@@ -138,16 +137,18 @@ def polled_cases(
             stand_in = f"bad-key-{sha256(_stable_id(given, ids).encode()).hexdigest()[:8]}"
             bad_keys.append(_refused(stand_in, f"the source has returned a case under {brief(given)}: {error}"))
             continue
+        if key in flagged:
+            offers[key] = NewCase(key, values.encode(None), NOT_READ)
+            continue
         try:
             made = _encode(key, value)
         except SchemaError as error:
             offers[key] = _refused(key, str(error))
         else:
             offers[key] = _with_group(_offer(key, value, made, put, ids), value, group)
-            sound[given] = value
     if bad_keys and not offers:  # the fault is the source's, and no case is kept out
         keyed_cases(result)
-    return result if len(sound) == len(result) else sound, tuple(batches([*offers.values(), *bad_keys], MAX_ROW))
+    return tuple(batches([*offers.values(), *bad_keys], MAX_ROW))
 
 
 def _refused(key: str, why: str) -> NewCase:

@@ -19,7 +19,9 @@ from hexdag_lab.core.base.errors import HexdagError, SchemaError
 from hexdag_lab.core.dag.node import DIGEST, SOURCE, TEXT_PARAMS
 from hexdag_lab.core.dag.wiring import MANY
 from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.queues.listing import listing_of
 from hexdag_lab.core.runs.attempt import Input, Task
+from hexdag_lab.core.runs.cases import NewCase
 from hexdag_lab.core.runs.run import Bookmark
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.pickling.pickler import Classes, made_of
@@ -175,11 +177,15 @@ def _run_attempt(
                         value = _mapped(loaded, arguments, earlier, ctx, points, world, watch, send)
                 took = max(0.0, seconds() - scope.waited())
                 files = watch.files()
-                is_poll = task.is_source and task.is_in_run
-                value, cases = polled_cases(value, world.keep, task.group) if is_poll else (value, ())
+                cases: tuple[tuple[NewCase, ...], ...] = ()
+                preview = loaded.preview
+                if task.is_poll:
+                    cases = polled_cases(value, world.keep, task.group, flagged=task.flagged)
+                    value = None  # only its cases are stored, or each poll would keep a copy of all tickets
+                    preview = None if preview is None else False
                 made = _original(value, world)
                 showing = Showing(cell, world.keep)
-                showing.begin(value, made, loaded.preview, ctx.metrics)
+                showing.begin(value, made, preview, ctx.metrics)
         except (Skip, WouldListen) as skip:
             send(ms.Skipped(time.time(), task.node, task.fence, seconds(), str(skip)))
             return NOTHING
@@ -497,8 +503,8 @@ def _finished(
 
     # A node with side effects must not run again if its worker dies, so save its result before reporting success.
     at_once = task.durable or (task.durable is None and task.effects and world.keep is not None)
-    if task.is_source and task.is_in_run and world.keep is not None:  # equal polls then share one blob
-        report(_written(made, world))
+    if task.is_poll:
+        report(listing_of(()))  # only the lab knows the numbers of the cases
     elif made.size <= values.INLINE:
         report(made.kept())
     elif at_once:

@@ -24,7 +24,9 @@ from hexdag_lab.runtime.journal.compaction import Compaction
 from hexdag_lab.runtime.journal.export_import import Moved, exported, imported
 from hexdag_lab.runtime.journal.file_journal_copy import export_history, import_history, is_exported_history
 from hexdag_lab.runtime.journal.missing_blobs import Reference, listed
-from hexdag_lab.runtime.journal.run_list import listed_runs
+from hexdag_lab.runtime.journal.run_list import deletions, listed_runs
+
+_STILL_READ = "another process is using the store, whose files may still have parts of deleted runs; run gc again later"
 
 
 def add(commands: Commands) -> None:
@@ -147,6 +149,9 @@ def _gc(options: argparse.Namespace) -> None:
         async with labs as (first, *others):
             stores = [(storage.store, storage.journal) for storage in (first, *others)]
             found = await swept(first.swept, stores, options.older_than * 3600, options.dry_run)
+            scrub = getattr(first.store, "scrub", None)
+            if scrub is not None and not options.dry_run and await deletions(first.store) and not await scrub():
+                print(f"hexdag-lab: {_STILL_READ}", file=sys.stderr)
         for blob in found.gone if options.dry_run else ():
             print(f"{blob.sha256}  {blob.size:>12,} bytes")
         freed = sum(blob.size for blob in found.gone)

@@ -290,8 +290,8 @@ def _no_study(step: Step, m: ms.Message) -> None:
 
 
 def _succeeded(step: Step, m: ms.Succeeded) -> None:
-    if m.cases:
-        polls.take_cases(step, m)
+    if step.state.queue is not None:
+        m = polls.take_cases(step, m)
     attempts.succeeded(step, m)
 
 

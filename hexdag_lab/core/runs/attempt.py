@@ -89,6 +89,7 @@ class Task(NamedTuple):
     in_notebook: bool = False  # its output is recorded for a cell
     is_source: bool = False  # its result has the cases of a queue
     group: str = ""  # for such a node, the field of a case that names its group
+    flagged: frozenset[str] = frozenset()  # for such a node, the keys whose values the queue would not take
 
     # -- A node: what its earlier attempts have left
     saved: ValueRef | None = None
@@ -156,6 +157,11 @@ class Task(NamedTuple):
     def is_in_run(self) -> bool:
         """Whether it belongs to a run, and not to a trial or a study."""
         return self.kind.is_real and self.confined is None
+
+    @property
+    def is_poll(self) -> bool:
+        """Whether a queue takes its result as cases."""
+        return self.is_source and self.is_in_run
 
 
 class StageTask(NamedTuple):

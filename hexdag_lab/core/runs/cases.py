@@ -56,6 +56,7 @@ class QueueTerms:
 
 
 NO_VALUE = "no value"  #: the `digest` of a polled case that has a bad key or value; it holds None, and cannot run
+NOT_READ = "not read"  #: the digest of a polled case that comes without its value: see `Task.flagged`
 
 
 @record

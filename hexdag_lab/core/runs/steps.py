@@ -329,7 +329,7 @@ class EarlierSteps(NamedTuple):
     replaced: frozenset[str] = frozenset()
 
 
-@lru_cache(maxsize=4096)
+@lru_cache(maxsize=256)
 def step_key(identity: str, number: int) -> str:
     """Return the key of a call that has this many equal ones before it."""
     return sha256(json.dumps((identity, number)).encode()).hexdigest()[:24]

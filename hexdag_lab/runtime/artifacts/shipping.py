@@ -25,6 +25,7 @@ from hexdag_lab.core.dag.code_change import renewed, same_node
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import NodeSpec, all_current, current, live_parts
 from hexdag_lab.core.machine.execution.pruning import PRUNED
+from hexdag_lab.core.machine.queues.listing import is_listing
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.studies.node_prompts import strings_in
@@ -335,6 +336,8 @@ class Shipping:
         if ref.where == PRUNED:
             fix = "run.revert(to=…) or run.fork(version=…) recomputes it"
             raise error_with_fix(NotFinished, f"{what} was pruned", rule="pruned-result", fix=fix)
+        if is_listing(ref):
+            raise NotFinished(f"{what} is not stored, because its cases are; read cases[key].value")
         self.key.check_value(ref, what)
         try:
             return stored.read(ref, self.blobs.get)

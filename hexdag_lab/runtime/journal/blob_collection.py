@@ -1,4 +1,4 @@
-"""Removes blobs that are no longer used. Nothing else deletes a blob.
+"""Removes blobs that are no longer used. Only a replaced snapshot is deleted elsewhere, by `compaction`.
 
 A blob is in use if its name occurs anywhere in the journals and archives of all runs, in drafts, in the histories
 of files, or in waiting commands, unless that journal has given it up since. To be safe, every text that looks like a
@@ -26,9 +26,10 @@ from hexdag_lab.core.replica.packing import unpack
 from hexdag_lab.ports import Blobs, ListedBlob, ListedBlobs, Store
 
 from . import store_schema
+from .command_log import are_answered, read_commands
 from .file_journal import read_index
-from .journal import Journal, drafts_of, rows_of, values_of
-from .missing_blobs import dropped_by
+from .journal import Journal, drafts_of, rows_of
+from .missing_blobs import dropped_by, rows_of_old_polls
 from .run_list import all_deletions, listed_runs
 
 GRACE = 24 * 3600.0  #: seconds for which an unused blob stays, by default
@@ -61,7 +62,9 @@ def names_in_journal(rows: Iterable[bytes], released: dict[str, float] | None = 
 
     `released` gets those that it has given up, each with the time of the last row that used it."""
     last = dict[str, bytes]()
-    for row in rows:
+    rows = list(rows)
+    old_polls = rows_of_old_polls(rows)
+    for row in (row for position, row in enumerate(rows) if position not in old_polls):
         dropped = dropped_by(row)
         for name in dropped if released is not None else ():
             if name in last and released is not None:
@@ -98,9 +101,9 @@ async def names_in_run(store: Store, journal: Journal, run: str, released: dict[
 
 async def names_outside_runs(store: Store) -> set[str]:
     """All possible names of blobs in drafts, in the histories of files, and in commands that wait for their answer."""
-    commands = [row.data for row in await rows_of(store, store_schema.INBOX)]
-    answers = await values_of(store, [store_schema.reply_key(store_schema.address_of(data)[0]) for data in commands])
-    found = names_of(data for data, answer in zip(commands, answers, strict=True) if answer is None)
+    commands = await read_commands(store)
+    answered = await are_answered(store, commands)
+    found = names_of(row.data for row, done in zip(commands, answered, strict=True) if not done)
     for draft in await drafts_of(store):
         rows = await rows_of(store, store_schema.draft(draft))
         found |= names_of(json.dumps(unpack(row.data)).encode() for row in rows)

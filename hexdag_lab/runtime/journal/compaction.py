@@ -2,8 +2,9 @@
 fast.
 
 The leader does it while a run is active, or a user with a command. It can be interrupted at any time: blobs are written
-first, then one guarded commit registers them, and only then are the rows deleted. Rows are moved unchanged, together
-with the links of their hash chain, so an audit gives the same result. A segment always ends at the end of a commit.
+first, then one guarded commit registers them, and only then are the rows and the replaced snapshot deleted. Rows are
+moved unchanged, together with the links of their hash chain, so an audit gives the same result. A segment always ends
+at the end of a commit.
 """
 
 from __future__ import annotations
@@ -11,11 +12,12 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from typing import NamedTuple
 
-from hexdag_lab.core.base.errors import HexdagError, SchemaError
+from hexdag_lab.core.base.errors import HexdagError, SchemaError, StoreUnavailable
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.ports import Blobs, CommitRefused, Row, Store
+from hexdag_lab.ports import Blobs, CommitRefused, ListedBlobs, Row, Store
 from hexdag_lab.runtime.thread import return_free_memory
 
 from . import hash_chain, snapshots, store_schema
@@ -65,11 +67,20 @@ class Compaction:
             key = store_schema.archive(run)
             if isinstance(await self._store.commit({key: rev}, {key: made.pack()}), CommitRefused):
                 return Compacted(0, 0)
+            await self._delete_replaced(archive.saved, made.saved)
         if made.segments:  # repeated each time, in case an earlier compaction was interrupted
             await self._store.trim(store_schema.journal(run), made.seq)
             await self._store.trim(store_schema.chain(run), made.links)
+            if shrink := getattr(self._store, "shrink", None):  # or its log would keep the size of this deletion
+                await shrink()
         saved = made.saved.seq if made.saved is not None and made.saved != archive.saved else 0
         return Compacted(made.seq - archive.seq, saved)
+
+    async def _delete_replaced(self, old: Saved | None, new: Saved | None) -> None:
+        """Nobody needs a snapshot: a reader or a copy of the store that still names this one can fold the journal."""
+        if old is not None and new is not None and old.blob != new.blob and isinstance(self._blobs, ListedBlobs):
+            with suppress(StoreUnavailable):  # it is unused, as after a kill at this point, so `gc` deletes it
+                await asyncio.to_thread(self._blobs.remove, old.blob)
 
     async def _segment(self, run: str, archive: Archive, upto: int) -> Segment | None:
         """Write the next segment to a blob. None if there are too few rows. Also None if rows are missing or the chain

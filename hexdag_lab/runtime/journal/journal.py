@@ -187,6 +187,8 @@ class Journal:
             data = await asyncio.to_thread(self._blobs.get, saved.blob)
             return await asyncio.to_thread(snapshots.unpacked, data)
         except Exception as error:  # the journal has the same data
+            if (newer := (await self.archive(run)).archive.saved) is not None and newer != saved:
+                return await self._snapshot(run, newer)  # the leader has deleted the replaced one meanwhile
             _log.warning("the snapshot of run %s cannot be used, reading its journal instead: %s", run, error)
             return RunState()
 

@@ -10,6 +10,7 @@ import hashlib
 import json
 import re
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from functools import partial
 from typing import Any, NamedTuple
 
@@ -17,7 +18,7 @@ from hexdag_lab.core.base.codec import decode
 from hexdag_lab.core.base.errors import SchemaError, StoreUnavailable
 from hexdag_lab.core.base.serial import loads
 from hexdag_lab.core.base.wording import first_few
-from hexdag_lab.core.machine.events import EvaluationsDropped, ResultsPruned
+from hexdag_lab.core.machine.events import EvaluationsDropped, NodeSucceeded, PollStarted, ResultsPruned
 from hexdag_lab.ports import Blobs, Row
 
 FIX = "restore the files from a copy; or run.reload(function) restores code, and run.rerun(node) a result"
@@ -44,7 +45,9 @@ def missing_blobs(rows: Iterable[Row], blobs: Blobs, *, verify: bool = False) ->
 
     With `verify`, each blob is read, and a damaged one counts as missing."""
     found: dict[str, Reference] = {}
-    for row in rows:
+    rows = list(rows)
+    old_polls = rows_of_old_polls([row.data for row in rows])
+    for row in (row for position, row in enumerate(rows) if position not in old_polls):
         for sha256 in dropped_by(row.data):
             found.pop(sha256, None)
         if _MAY_REFER.search(row.data):
@@ -66,6 +69,25 @@ def dropped_by(row: bytes) -> tuple[str, ...]:
     except SchemaError:
         return ()
     return event.blobs if isinstance(event, EvaluationsDropped | ResultsPruned) else ()
+
+
+def rows_of_old_polls(rows: Sequence[bytes]) -> set[int]:
+    """Return the positions of the results of a source that a later poll has replaced. Up to 0.8, they were blobs.
+
+    The last result of each version is not among them, because a revert brings it back."""
+    old = set[int]()
+    if not any(b"PollStarted" in row for row in rows):
+        return old
+    latest: dict[tuple[str, int], int] = {}
+    for position, row in enumerate(rows):
+        if (b"PollStarted" in row and latest) or (b"NodeSucceeded" in row and b'"blob"' in row):
+            with suppress(SchemaError):
+                match loads(row):
+                    case NodeSucceeded(node=node, version=version):
+                        latest[node, version] = position
+                    case PollStarted(node=node, version=version) if (node, version) in latest:
+                        old.add(latest.pop((node, version)))
+    return old
 
 
 def values_in(row: bytes) -> list[str]:

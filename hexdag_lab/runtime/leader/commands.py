@@ -4,9 +4,7 @@
 with the answer, and the next leader starts after it. So no command is lost, and none is decided twice. A command for a
 run that nobody leads is skipped. It is decided when a process continues that run, before any deadline of it.
 
-Answered commands are deleted now and then, because each leader has to look through those that are left. Their answers
-are deleted a little later, because somebody may still wait for them. An answer never goes before its command, which
-would be decided again.
+Answered commands are deleted within seconds, because they hold users' data: see `journal.command_log`.
 """
 
 from __future__ import annotations
@@ -14,7 +12,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import time
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable
 from contextlib import aclosing
 from typing import Any
 
@@ -25,16 +23,17 @@ from hexdag_lab.ports import NOT_CONFINING, ComparingVersions, Confining, Pool, 
 from hexdag_lab.runtime.artifacts.results import Results
 from hexdag_lab.runtime.artifacts.shipping import Shipping
 from hexdag_lab.runtime.journal import store_schema
-from hexdag_lab.runtime.journal.journal import values_of
+from hexdag_lab.runtime.journal.command_log import FILLER, are_answered, delete_answers, delete_commands, read_commands
+from hexdag_lab.runtime.journal.journal import rows_of
 from hexdag_lab.worker.sandbox.confine import obstacle
 
 from .inbox import InboxItem
 
 AGAIN = 1.0  #: seconds until an inbox that could not be read is tried again
-PAGE = 1000  #: commands that are read at a time; the inbox is cleaned when it has this many decided ones
-CLEAN_INTERVAL = 5.0  #: seconds between two checks whether it has
+PAGE = 1000  #: commands that are read at a time
+MAX_BLOCKED = 100  #: answered commands that stay behind one that waits, before that one is moved out of their way
+CLEAN_INTERVAL = 5.0  #: seconds between two checks for answered commands
 ANSWER_KEPT = 60.0  #: seconds that an answer stays after its command; nobody waits longer than a third of that
-KEYS = 32  #: that a commit of any store may have
 _log = logging.getLogger(__name__)
 
 
@@ -51,7 +50,7 @@ class Consumer:
         self._starting: set[str] = set()
         self._skipped: dict[str, list[int]] = {}  # by run, the places of commands that may not be answered
         self._cleaned = 0
-        self._answers: list[tuple[float, int, str]] = []  # of deleted commands: until when, the place, the answer's key
+        self._answers_deleted = 0  # the last such row in the list of answers
         self.heard = self.offset = 0
         self.heard_at = time.monotonic()  #: when another process has asked for something last
 
@@ -59,7 +58,7 @@ class Consumer:
         """Start after the last leader's offset, and read the commands that came while nobody led."""
         found = await self._store.get(store_schema.OFFSET)
         self.offset = int(found.data) if found else 0
-        while rows := await self._store.read(store_schema.INBOX, self.heard, PAGE):
+        while rows := await read_commands(self._store, self.heard, PAGE):
             for row in rows:
                 if row.seq > self.offset:
                     await self._read(row)
@@ -73,12 +72,23 @@ class Consumer:
             try:
                 async with aclosing(self._store.watch(store_schema.INBOX, self.heard)) as news:
                     async for row in news:
+                        await self._read_missed(row.seq)
                         await self._read(row)
             except Exception as error:  # the store may fail in any way; the controller's own runs continue without it
                 _log.warning("commands of other processes cannot be read just now: %s", error)
                 await asyncio.sleep(AGAIN)
 
+    async def _read_missed(self, before: int) -> None:
+        """Read the commands that the deletion of a run has moved out of the inbox before they were heard."""
+        if before > self.heard + 1:
+            for row in await read_commands(self._store, self.heard):
+                if row.seq < before:
+                    await self._read(row)
+
     async def _read(self, row: Row) -> None:
+        if row.data == FILLER:
+            self.heard = row.seq
+            return
         command = store_schema.unpack_command(row.data, self._shipping.key)
         if isinstance(command.message, ms.StartRun):  # its policy may be of a custom class, whose code is a blob
             await asyncio.to_thread(self._shipping.know, command.message.policy, command.message.tool_policy)
@@ -108,57 +118,38 @@ class Consumer:
         """The commands for a run that came while nobody led it."""
         found = []
         for seq in self._skipped.get(run, ()):
-            for row in await self._store.read(store_schema.INBOX, seq - 1, 1):
-                if row.seq == seq and not (await self._answered([row]))[0]:
+            for row in await read_commands(self._store, seq - 1, 1):
+                if row.seq == seq and not (await are_answered(self._store, [row]))[0]:
                     command = store_schema.unpack_command(row.data, self._shipping.key)
                     found.append(InboxItem(run, command.message, command=command.id))
         self._skipped.pop(run, None)
         return found
 
-    async def _answered(self, rows: Sequence[Row]) -> list[bool]:
-        """Whether each command has its answer, or wants none."""
-        ids = [store_schema.address_of(row.data)[0] for row in rows]
-        answers = await values_of(self._store, [store_schema.reply_key(id_) for id_ in ids])
-        return [not id_ or answer is not None for id_, answer in zip(ids, answers, strict=True)]
-
     async def keep_clean(self) -> None:
-        """Delete answered commands whenever there are many. Runs until it is cancelled."""
+        """Delete answered commands, and later their answers. Runs until it is cancelled."""
         while True:
             await asyncio.sleep(CLEAN_INTERVAL)
             try:
-                while self.offset - self._cleaned >= PAGE and await self._clean():
-                    pass
+                await self._clean()
                 await self._delete_answers()
             except (HexdagError, OSError) as error:
                 _log.warning("old commands cannot be deleted just now: %s", error)
 
-    async def _clean(self) -> bool:
-        """Delete the oldest commands up to the first without an answer. Returns whether there was one to delete."""
-        upto = self._cleaned
-        rows = [row for row in await self._store.read(store_schema.INBOX, upto, PAGE) if row.seq <= self.offset]
-        for row, answered in zip(rows, await self._answered(rows), strict=True):
-            if not answered:
-                break
-            upto = row.seq
+    async def _clean(self) -> None:
+        """Delete the decided commands, up to the first without an answer if only a few are behind that."""
+        upto = self.offset
         if upto == self._cleaned:
-            return False
-        await self._store.trim(store_schema.INBOX, upto)
-        self._cleaned, until = upto, time.monotonic() + ANSWER_KEPT
-        for row in rows:
-            if row.seq <= upto and (id_ := store_schema.address_of(row.data)[0]):
-                self._answers.append((until, row.seq, store_schema.reply_key(id_)))
-        return True
+            return
+        rows = [row for row in await rows_of(self._store, store_schema.INBOX, self._cleaned) if row.seq <= upto]
+        answered = await are_answered(self._store, rows)
+        if not all(answered) and len(rows) - (first := answered.index(False)) <= MAX_BLOCKED:
+            upto = rows[first].seq - 1
+        if upto > self._cleaned:
+            await delete_commands(self._store, upto)
+            self._cleaned = upto
 
     async def _delete_answers(self) -> None:
-        """Delete the answers that have stayed long enough, if their commands are gone: a store may delete fewer."""
-        now = time.monotonic()
-        if not self._answers or self._answers[0][0] > now:
-            return
-        left = (await self._store.read(store_schema.INBOX, 0, 1))[0].seq
-        old = [key for until, seq, key in self._answers if until <= now and seq < left]
-        for at in range(0, len(old), KEYS):
-            await self._store.commit(puts=dict.fromkeys(old[at : at + KEYS]))
-        del self._answers[: len(old)]
+        self._answers_deleted = await delete_answers(self._store, self._answers_deleted, ANSWER_KEPT)
 
 
 # -- Commands of other processes to the leader's pool that do not concern a run's state, such as draining a worker.

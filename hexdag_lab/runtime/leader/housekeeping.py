@@ -21,13 +21,13 @@ from hexdag_lab.ports import Store
 from hexdag_lab.runtime.artifacts.shipping import Shipping
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.journal.blob_collection import release, time_of
+from hexdag_lab.runtime.journal.command_log import KEYS, erase_commands
 from hexdag_lab.runtime.journal.hash_chain import continued, last_link
 from hexdag_lab.runtime.journal.journal import Damaged, Journal, rows_of, values_of
 from hexdag_lab.runtime.journal.missing_blobs import values_in
 from hexdag_lab.runtime.journal.run_list import Deletion, deletions, listed_runs, no_such_run
 
 from .batch import Batch
-from .commands import KEYS
 from .inbox import InboxItem
 from .leader_lease import LeaderLease, briefly
 
@@ -88,6 +88,8 @@ class Housekeeping:
         found = await self._store.get(store_schema.deleting(run))
         if found is None:
             return
+        if (deletion := (await deletions(self._store)).get(run)) is not None:
+            await erase_commands(self._store, self._shipping.key, run, deletion.refusal())
         dropped = True
         for id_ in json.loads(found.data):
             await self._delete(store_schema.keys_of(id_))

@@ -9,7 +9,7 @@ from itertools import chain, islice
 from math import nan
 from typing import Any, NamedTuple, get_args
 
-from hexdag_lab.core.base.errors import HexdagError, SchemaError
+from hexdag_lab.core.base.errors import HexdagError, NotFinished, SchemaError
 from hexdag_lab.core.base.field_types import brief
 from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.base.wording import counted, size
@@ -17,6 +17,7 @@ from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.machine.explain.stage_progress import case_counts, describe_counts
 from hexdag_lab.core.machine.queues.archive import with_only
 from hexdag_lab.core.machine.queues.groups import case_ahead
+from hexdag_lab.core.machine.queues.listing import listed_keys
 from hexdag_lab.core.machine.queues.table import graph_of, queue_of
 from hexdag_lab.core.machine.queues.troubles import FLAG_ADVICE, describe_unhandled_messages
 from hexdag_lab.core.machine.state import RunState
@@ -427,6 +428,15 @@ class CaseList(Mapping[str, Case]):
         :meta private:"""
         kept_results = ((case, case._kept_results().get(stage)) for case in self.values())
         return {case.key: case._read(kept) for case, kept in kept_results if kept is not None}
+
+    def listed_in(self, listing: ValueRef) -> dict[str, Any]:
+        """Return the values of the cases that a poll has listed, by key. Raises `NotFinished` if they were too many.
+
+        :meta private:"""
+        keys = listed_keys(self._queue, listing)
+        if keys is None:
+            raise NotFinished(f"{self._queue.terms.source} has listed too many cases to keep; read cases[key].value")
+        return {key: self[key].value for key in keys}
 
     def to_pandas(self) -> Any:
         """Return a DataFrame by key: state, stage, version, cost, error, flagged, value, and each stage's result.

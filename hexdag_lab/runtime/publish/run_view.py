@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 from hexdag_lab.core.base.errors import HexdagError, NotFinished, SchemaError, UnknownNode
 from hexdag_lab.core.base.field_types import brief
 from hexdag_lab.core.base.safe_text import safe_line
-from hexdag_lab.core.base.wording import natural
+from hexdag_lab.core.base.wording import counted, natural
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.code.display.text_diff import FunctionText
 from hexdag_lab.core.dag.code.source.text_nodes import own_params
@@ -36,6 +36,7 @@ from hexdag_lab.core.machine.model_calls.ledger import CallEntry
 from hexdag_lab.core.machine.proposals.apply_proposal import waiting
 from hexdag_lab.core.machine.proposals.other_results import stale
 from hexdag_lab.core.machine.proposals.tool_voters import visible_to
+from hexdag_lab.core.machine.queues.listing import is_listing, listed_count
 from hexdag_lab.core.machine.queues.table import is_stage, queue_of
 from hexdag_lab.core.machine.queues.watches import outcome_of
 from hexdag_lab.core.machine.state import RunState, Version
@@ -91,6 +92,9 @@ def preview(read: Read, name: str, rec: NodeRecord | Tried) -> Preview:
     try:
         if rec.preview is not None:
             return Preview(**numbers_from_json(read(name, rec.fence, rec.preview)))
+        if is_listing(rec.result):
+            text = counted(listed_count(rec.result), "case")
+            return Preview("text", text, text)
         if rec.result.inline is not None and rec.result.codec in DATA_CODECS:
             return preview_of(read(name, rec.fence, rec.result))
     except (HexdagError, OSError, TypeError) as error:
@@ -678,6 +682,8 @@ class RunView:
         if rec.result.where == "pool" and self.state.lost.get(name) == rec.fence:
             fix = "run.fork() computes it again" if self.state.finished else "run.wait() computes it again"
             raise NotFinished(f"the result of {name} was only in the memory of workers that are gone; {fix}")
+        if is_listing(rec.result):
+            return self.cases.listed_in(rec.result)
         return self._read(name, rec.fence, rec.result)
 
     def result_preview(self, name: str) -> Preview:

@@ -26,6 +26,7 @@ T = TypeVar("T")
 Ts = TypeVarTuple("Ts")
 
 BUSY_POLL, IDLE_POLL = 0.01, 0.04  # seconds between two checks for commits of other processes
+SCRUB_TRIES = 50  # to empty the log, while other processes read and write
 
 ADVICE = (
     ("SQLITE_NOTADB", "the file is not a database; give another path, or move the file away"),
@@ -153,6 +154,16 @@ class SqliteStore:
         """Give the file's free space back to the disk, in steps between which others can commit."""
         while await self._run(self._file.shrink):  # noqa: ASYNC110 (the pause is for other writers)
             await asyncio.sleep(BUSY_POLL)
+
+    async def scrub(self) -> bool:
+        """Remove what is left of deleted rows in the file and its log. Returns False if a reader prevents that."""
+        await self._run(self._file.shrink, True)
+        await self.shrink()
+        for _ in range(SCRUB_TRIES):
+            if await self._run(self._file.cut_log):
+                return True
+            await asyncio.sleep(IDLE_POLL)
+        return False
 
     async def watch(self, stream: str, after: int = 0) -> AsyncGenerator[Row, None]:
         """The rows after `after`, endlessly."""

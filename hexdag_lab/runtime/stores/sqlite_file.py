@@ -125,6 +125,7 @@ class SqliteFile:
                 f" (mode {mode}); put it on a local disk"
             )
         db.execute("PRAGMA synchronous = FULL")
+        db.execute("PRAGMA secure_delete = FAST")  # zeroes deleted rows; `shrink` cuts off the free pages
         db.execute("PRAGMA wal_autocheckpoint = 0")  # see `_checkpoint`
         with _transaction(db):
             if self._version(db) == 0:
@@ -220,14 +221,24 @@ class SqliteFile:
         with self._writing() as db:
             db.execute("DELETE FROM log WHERE stream = ?", (stream,))
 
-    def shrink(self) -> bool:
-        """Give some free pages back to the disk. Returns whether there are more."""
+    def shrink(self, rewrite: bool = False) -> bool:
+        """Give some free pages back to the disk. Returns whether there are more.
+
+        With `rewrite`, a file that is small enough is built anew, so that no page has remains of deleted rows."""
         db = self._sql
         free = _one(db, "PRAGMA freelist_count")
-        if _one(db, "PRAGMA auto_vacuum"):
+        is_incremental = _one(db, "PRAGMA auto_vacuum")  # not in a file of an earlier release
+        is_small = (_one(db, "PRAGMA page_count") - free) * _one(db, "PRAGMA page_size") <= MOST_REWRITTEN
+        if is_small and (rewrite or (free and not is_incremental)):
+            db.executescript("PRAGMA auto_vacuum = INCREMENTAL; VACUUM")
+        elif is_incremental:
             db.executescript(f"PRAGMA incremental_vacuum({SHRINK_PAGES})")  # `execute` would free only one page
-        elif free and (_one(db, "PRAGMA page_count") - free) * _one(db, "PRAGMA page_size") <= MOST_REWRITTEN:
-            db.executescript("PRAGMA auto_vacuum = INCREMENTAL; VACUUM")  # a file of an earlier release
+        self.cut_log()
+        return 0 < _one(db, "PRAGMA freelist_count") < free
+
+    def cut_log(self) -> bool:
+        """Empty the write-ahead log, which has old pages. Returns False if another process still reads them."""
+        db = self._sql
         self._checkpoint(db)
         db.execute("PRAGMA journal_size_limit = 0")  # the first commit after a checkpoint cuts the log
         try:
@@ -235,7 +246,7 @@ class SqliteFile:
                 _next_rev(db)
         finally:
             db.execute("PRAGMA journal_size_limit = -1")
-        return 0 < _one(db, "PRAGMA freelist_count") < free
+        return Path(f"{self.path.resolve()}-wal").stat().st_size < 2 * _one(db, "PRAGMA page_size")
 
     def heads(self, streams: Iterable[str], seen: int, known: dict[str, int]) -> tuple[int, dict[str, int]]:
         """The last seq of some streams; the `known` ones if no other process has committed since `seen`. The new value

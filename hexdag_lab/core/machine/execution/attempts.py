@@ -20,6 +20,7 @@ from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.budget.limits import Purse, purse
 from hexdag_lab.core.machine.questions.questions import answered, ask, resume
+from hexdag_lab.core.machine.queues.retries import flagged_keys
 from hexdag_lab.core.machine.queues.table import is_source, is_stage
 from hexdag_lab.core.machine.reuse.cache_inputs import first_key, given
 from hexdag_lab.core.machine.reuse.reuse import index, index_replaced, to_look_up
@@ -215,6 +216,7 @@ def task_of(state: RunState, name: str) -> Task:
         durable=spec.durable if state.queue is None else True,  # cases need a shared result long after it was made
         each=each, timeout=None if each else _timeout_of(state, spec), is_source=is_source(state, name),
         group="" if state.queue is None else state.queue.terms.group,
+        flagged=flagged_keys(state) if is_source(state, name) else frozenset(),
         label=spec.code.name, proposer=spec.agent or EXECUTOR, saved=rec.saved,
         decision=rec.decision, decisions=rec.decisions, worker=rec.place, leaves=rec.leaves,
         positional=tuple(p.name for p in spec.code.params if p.kind == "positional"), collector=spec.code.collector,

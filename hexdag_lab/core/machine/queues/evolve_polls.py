@@ -10,6 +10,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.steps.evolve_restarts import count_poll
 from hexdag_lab.core.runs.run import SETTLED, Failure, NodeState, backoff
 
+from .listing import is_listing
 from .state import Polls
 from .table import queue_of
 
@@ -26,6 +27,8 @@ def poll_requested(state: RunState, e: ev.PollRequested) -> RunState:
 
 def poll_started(state: RunState, e: ev.PollStarted) -> RunState:
     """Open the source again, with any failed node that blocks it, such as a login."""
+    if is_listing(result := state.nodes[e.node].result):
+        state = _with_polls(state, queue_of(state).polls._replace(previous=result))
     names = [*_failed_above(state, e.node), e.node]
     for name in names:
         state = _without_lookups(count_poll(state, name), name)

@@ -8,10 +8,11 @@ from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.step import Step
-from hexdag_lab.core.runs.cases import NewCase
+from hexdag_lab.core.runs.cases import NO_VALUE, NOT_READ, NewCase
 from hexdag_lab.core.runs.run import RunStatus
 
 from .commands import add_cases, refusal_for
+from .listing import is_listing, listing_of
 from .state import QueueState
 from .table import is_source, queue_of
 
@@ -38,15 +39,25 @@ def start_if_due(step: Step) -> None:
         step.emit(ev.PollStarted, node=queue.terms.source, version=step.state.version)
 
 
-def take_cases(step: Step, m: ms.Succeeded) -> None:
-    """Adds the cases that a poll has returned, in the commit of its result, so that it never ends without them."""
-    if is_source(step.state, m.node) and step.current(m) is not None:
-        for batch in m.cases:
-            queue = queue_of(step.state)
-            cases = [replace(case, value=step.sign(case.value)) for case in batch if _is_news(queue, case)]
-            add_cases(step, cases, by=m.node)
+def take_cases(step: Step, m: ms.Succeeded) -> ms.Succeeded:
+    """Adds the cases that a poll has returned, in the commit of its result, so that it never ends without them.
+
+    Returns the report, whose result now lists them."""
+    if not is_source(step.state, m.node) or step.current(m) is None:
+        return m
+    for batch in m.cases:
+        queue = queue_of(step.state)
+        cases = [replace(case, value=step.sign(case.value)) for case in batch if _is_news(queue, case)]
+        add_cases(step, cases, by=m.node)
+    if not is_listing(m.result):
+        return m
+    queue = queue_of(step.state)
+    numbers = [queue.row(case.key).number for batch in m.cases for case in batch if case.digest != NO_VALUE]
+    return replace(m, result=step.sign(listing_of(numbers)))
 
 
 def _is_news(queue: QueueState, case: NewCase) -> bool:
+    if case.digest == NOT_READ:
+        return False
     known = queue.case(case.key)
     return known is None or case.digest not in (known.digest, known.corrected or known.digest)

@@ -16,6 +16,7 @@ from hexdag_lab.core.runs.model_calls import FREE, CallReservation
 from hexdag_lab.core.runs.steps import StepIntent, StepPlace
 
 from .groups import later_cases
+from .listing import listed_keys
 from .table import graph_of, leased_case, queue_of
 
 
@@ -33,6 +34,16 @@ def will_start_over(state: RunState, case: CaseRecord) -> bool:
     if case.retries:  # its row does not say how far the earlier passes came
         return not acting
     return acting.isdisjoint((*case.results, case.stage))
+
+
+def flagged_keys(state: RunState) -> frozenset[str]:
+    """Return the keys of the previous poll for which a further value would change nothing."""
+    queue = queue_of(state)
+    if not queue.changed or queue.polls.previous is None:
+        return frozenset()
+    listed = map(queue.row, listed_keys(queue, queue.polls.previous) or ())
+    flagged = (case for case in listed if case.has_changed and case.state != "waiting")
+    return frozenset(case.key for case in flagged if not will_start_over(state, case))
 
 
 def _with_effects(versions: Iterable[Version]) -> set[str]:

@@ -17,6 +17,7 @@ from hexdag_lab.core.evidence.change_outcome import ChangeOutcome
 from hexdag_lab.core.runs.cases import CaseFacts, CaseRecord, CaseState, NewCase, QueueTerms
 from hexdag_lab.core.runs.ratings import CheckColumn, Rating
 from hexdag_lab.core.runs.run import Failure
+from hexdag_lab.core.runs.value import ValueRef
 
 from .change_watch import ChangeWatch
 from .sums import CaseSums, periods_of
@@ -63,6 +64,7 @@ class Polls(NamedTuple):
         began_at: The start of the latest one.
         is_requested: Whether somebody has asked for another after the one under way.
         due: When the next one starts.
+        previous: The result of the last one before the latest that has listed cases: see `listing`.
     """
 
     ended: int = 0
@@ -75,6 +77,7 @@ class Polls(NamedTuple):
     due: float | None = None
     began_at: float = 0.0
     read_from: float = 0.0
+    previous: ValueRef | None = None
 
 
 class Outage(NamedTuple):

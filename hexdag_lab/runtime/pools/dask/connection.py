@@ -26,6 +26,7 @@ from hexdag_lab.worker.dask.board import Board, MemoryKill, begun, trail_of
 from hexdag_lab.worker.dask.connect import nobody_at
 from hexdag_lab.worker.dask.internals import PreferredHosts
 from hexdag_lab.worker.dask.scaling import Scaling
+from hexdag_lab.worker.dask.short_history import CLIENT, ShortHistory
 from hexdag_lab.worker.dask.tasks import probe
 
 from . import packages
@@ -124,7 +125,7 @@ class DaskConnection:
         from distributed import Client
 
         client = Client(
-            self.address, asynchronous=True, timeout=timeout, security=self._security, name="hexdag-lab",
+            self.address, asynchronous=True, timeout=timeout, security=self._security, name=CLIENT,
             set_as_default=False,  # the user's own Dask code keeps its default client
         )  # fmt: skip
         connecting, give_up = asyncio.ensure_future(client), time.monotonic() + timeout
@@ -149,6 +150,8 @@ class DaskConnection:
         internals.hurry(client)
         if self.shared:
             internals.never_reconnect(client)
+            with suppress(Exception):  # its scheduler may have an earlier release, and then only grows
+                await asyncio.wait_for(client.register_plugin(ShortHistory()), timeout)
         self._client, self._stream, self._probed = client, client.scheduler_comm, set()
         for topic, heard in self._topics.items():
             client.subscribe_topic(topic, heard)

@@ -208,6 +208,7 @@ async def _scheduler(port: int, slots: int, groups: list[str], directory: str) -
 
     from hexdag_lab.worker.dask import internals
     from hexdag_lab.worker.dask.board import Board
+    from hexdag_lab.worker.dask.short_history import ShortHistory
     from hexdag_lab.worker.process.system_memory import Memory
 
     from .scheduler_plugins import CoreShares, MemoryGuard
@@ -230,6 +231,7 @@ async def _scheduler(port: int, slots: int, groups: list[str], directory: str) -
     if internals.has(internals.STREAMS):
         scheduler.add_plugin(Streams(), name="hexdag-streams")
     scheduler.add_plugin(Preferences(), name="hexdag-preferences")
+    scheduler.add_plugin(ShortHistory())
     board = Board(Path(directory))
     scheduler.add_plugin(CoreShares(scheduler, board, slots))
     scheduler.add_plugin(guard := MemoryGuard(scheduler, board, Memory(groups), directory))

@@ -1,0 +1,64 @@
+"""The result of a poll, which says only which cases the source has listed. Their values are in the cases' own rows.
+
+It has the count of the cases, and then a gap and a length for each range of their numbers: 7, 8, 9, 20 is
+[4, 7, 3, 10, 1]. So an unchanged source takes a few bytes for each poll, however large its tickets are.
+"""
+
+from __future__ import annotations
+
+import json
+import zlib
+from collections.abc import Sequence
+from hashlib import sha256
+
+from hexdag_lab.core.runs.value import ValueRef
+
+from .state import QueueState
+
+LISTING = "cases"  #: `ValueRef.codec` of such a result
+MAX_LISTING = 1000  #: bytes; beyond that, only the count is kept
+
+
+def listing_of(numbers: Sequence[int]) -> ValueRef:
+    """Return the result of a poll that has listed the cases with these numbers."""
+    ranges: list[int] = []
+    expected = 0
+    for number in numbers:
+        if ranges and number == expected:
+            ranges[-1] += 1
+        else:
+            ranges += [number - expected, 1]
+        expected = number + 1
+    data = _packed([len(numbers), *ranges])
+    if len(data) > MAX_LISTING:
+        data = _packed([len(numbers)])
+    return ValueRef(LISTING, len(data), sha256(data).hexdigest(), data)
+
+
+def is_listing(result: ValueRef | None) -> bool:
+    return result is not None and result.codec == LISTING
+
+
+def listed_count(listing: ValueRef) -> int:
+    return _unpacked(listing)[0]
+
+
+def listed_keys(queue: QueueState, listing: ValueRef) -> list[str] | None:
+    """Return the keys of a poll in their order; None if they were too many to keep."""
+    count, *ranges = _unpacked(listing)
+    numbers: list[int] = []
+    end = 0
+    for gap, length in zip(ranges[::2], ranges[1::2], strict=True):
+        start = end + gap
+        end = start + length
+        numbers += range(start, end)
+    return [queue.key_at(number) for number in numbers] if len(numbers) == count else None
+
+
+def _packed(numbers: list[int]) -> bytes:
+    return zlib.compress(json.dumps(numbers, separators=(",", ":")).encode())
+
+
+def _unpacked(listing: ValueRef) -> list[int]:
+    numbers: list[int] = json.loads(zlib.decompress(listing.inline or b""))
+    return numbers
