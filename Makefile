@@ -184,6 +184,7 @@ bench: install ## the published figures
 	$(BIN)/python -m tests.benchmarks.groups
 	$(BIN)/python -m tests.benchmarks.health
 	$(BIN)/python -m tests.benchmarks.deploys
+	$(BIN)/python -m tests.benchmarks.growth
 	$(BIN)/python -m tests.benchmarks.item_table
 	$(BIN)/python -m tests.benchmarks.model_calls
 	$(BIN)/python -m tests.benchmarks.rate_limit

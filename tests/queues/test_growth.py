@@ -1,0 +1,143 @@
+"""Polls leave a few bytes of journal, and nothing else."""
+
+from __future__ import annotations
+
+import time
+from dataclasses import replace
+from pathlib import Path
+from random import Random
+
+import pytest
+
+import hexdag_lab as hx
+from hexdag_lab.cli import main
+from hexdag_lab.core.base.serial import dumps
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.queues.listing import listed_count, listed_keys, listing_of
+from hexdag_lab.core.machine.queues.state import QueueState
+from hexdag_lab.core.runs.value import ValueRef
+from hexdag_lab.ports import Row
+from hexdag_lab.runtime.journal.blob_collection import names_in_journal
+from hexdag_lab.runtime.journal.compaction import Compaction
+from hexdag_lab.runtime.journal.journal import Journal
+from hexdag_lab.runtime.journal.missing_blobs import missing_blobs
+from tests.queues.walking import ME, PATIENCE
+
+
+@hx.node
+def tickets(size):
+    found = {f"T{n}": {"text": Random(n).randbytes(size).hex(), "amount": n} for n in (3, 1, 2)}
+    found["T1"]["viewed"] = time.time_ns()
+    return found
+
+
+@hx.node(each="tickets")
+def solve(ticket):
+    return ticket["amount"]
+
+
+def open_desk(lab, size=500):
+    desk = lab.queue("desk", hx.Dag.of(tickets, solve), inputs={"size": size})
+    desk.wait(PATIENCE)
+    return desk
+
+
+def poll(desk, times):
+    for _ in range(times):
+        desk.poll()
+        desk.wait(PATIENCE)
+
+
+def blobs_in(home: Path) -> set[str]:
+    return {path.name for path in home.glob("blobs/??/*")}
+
+
+@pytest.fixture
+def store(tmp_path):
+    return f"sqlite:///{tmp_path}/lab.db"
+
+
+@pytest.mark.parametrize("size", [500, 50_000])
+def test_a_poll_stores_nothing_of_its_tickets(store, tmp_path, size):
+    with hx.Lab(pool="inline", store=store, owner=ME) as lab:
+        desk = open_desk(lab, size)
+        poll(desk, 1)
+        blobs, seq = blobs_in(tmp_path), desk.seq
+        poll(desk, 3)
+        assert blobs_in(tmp_path) == blobs
+        assert sum(len(dumps(event)) for event in desk.events(seq)) < 3 * 1500
+        assert [key for key, case in desk.cases.items() if case.is_flagged] == ["T1"]
+        assert desk.view.result_preview("tickets").text == "3 cases"
+    with hx.Lab(pool="inline", store=store, owner=ME) as lab:
+        desk = lab.queue("desk")
+        desk.add({"other": {"amount": 0}})
+        listed = desk.wait(PATIENCE)["tickets"]
+        assert list(listed.items()) == [(key, desk.cases[key].value) for key in ("T3", "T1", "T2")]
+
+
+@pytest.mark.parametrize("numbers", [[], [0], [7, 8, 9, 20], [5, 4, 3, 0, 1], list(range(3000))])
+def test_a_listing_has_its_keys_in_order(numbers):
+    queue = QueueState(None).with_arrivals(map(str, range(3000)))
+    assert listed_keys(queue, listing_of(numbers)) == list(map(str, numbers))
+
+
+def test_a_listing_of_many_scattered_cases_has_only_their_count():
+    listing = listing_of(Random(0).sample(range(3000), 2000))
+    assert (listed_count(listing), listed_keys(QueueState(None), listing)) == (2000, None)
+
+
+def test_the_results_that_an_earlier_release_has_stored_are_unused_after_the_next_poll(store):
+    with hx.Lab(pool="inline", store=store, owner=ME) as lab:
+        desk = open_desk(lab)
+        poll(desk, 1)
+        started, succeeded = (
+            next(event for event in desk.events() if isinstance(event, kind) and event.node == "tickets")
+            for kind in (ev.PollStarted, ev.NodeSucceeded)
+        )
+        rows = []
+        for digit, version in (("a", 1), ("b", 1), ("c", 2), ("d", 2)):
+            result = ValueRef("json", 1, digit * 64, where="blob")
+            rows += [
+                dumps(replace(started, version=version)),
+                dumps(replace(succeeded, version=version, result=result)),
+            ]
+        needed = {"b" * 64, "d" * 64}  # a revert brings back the last result of v1
+        assert names_in_journal(rows) & {digit * 64 for digit in "abcd"} == needed
+        missing = missing_blobs([Row(seq, row) for seq, row in enumerate(rows, 1)], lab.shipping.blobs)
+        assert {reference.sha256 for reference in missing} == needed
+
+
+def test_a_replaced_snapshot_is_deleted_and_its_reader_takes_the_new_one(store, tmp_path, caplog):
+    with hx.Lab(pool="inline", store=store, owner=ME) as lab:
+        desk = open_desk(lab)
+        parts = lab._connection.store, lab.shipping.blobs, lab.shipping.key
+        journal, run = Journal(*parts), lab._connection.run
+        snapshots = []
+        for _ in range(3):
+            poll(desk, 1)
+            run(Compaction(*parts, least=1).compact("desk", desk.state, keep=0))
+            snapshots.append(run(journal.archive("desk")).archive.saved)
+        assert [saved.blob in blobs_in(tmp_path) for saved in snapshots] == [False, False, True]
+        assert run(journal._snapshot("desk", snapshots[0])).seq == snapshots[-1].seq
+        assert "snapshot" not in caplog.text
+    assert main(["audit", "desk", "--store", store]) == 0
+
+
+def table_sizes(dask_scheduler):
+    spans = dask_scheduler.extensions["spans"]
+    return len(spans.spans), sum(len(each.groups) for each in (*spans.root_spans, *dask_scheduler.computations))
+
+
+@pytest.mark.dask
+@pytest.mark.slow
+def test_polls_add_no_spans_to_a_cluster_and_those_of_other_clients_stay():
+    from distributed import Client, LocalCluster
+
+    options = {"n_workers": 1, "processes": False, "protocol": "tcp", "host": "127.0.0.1", "dashboard_address": None}
+    with LocalCluster(**options) as cluster, Client(cluster, set_as_default=False) as client:
+        with hx.Lab(pool=cluster.scheduler_address, store="memory://", owner=ME) as lab:
+            poll(open_desk(lab), 5)
+            assert client.run_on_scheduler(table_sizes) == (1, 0)
+            assert not any(kept for topic, kept in client.get_events().items() if topic.startswith("hexdag-"))
+        client.submit(abs, -1).result(PATIENCE)
+        assert client.run_on_scheduler(table_sizes) == (2, 2)
