@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import gc
+import math
 import time
 from dataclasses import replace
 from pathlib import Path
@@ -21,6 +23,8 @@ from hexdag_lab.runtime.journal.blob_collection import names_in_journal
 from hexdag_lab.runtime.journal.compaction import Compaction
 from hexdag_lab.runtime.journal.journal import Journal
 from hexdag_lab.runtime.journal.missing_blobs import missing_blobs
+from hexdag_lab.worker.queues import collection, walker
+from hexdag_lab.worker.queues.case import HeldCase
 from tests.queues.walking import ME, PATIENCE
 
 
@@ -121,6 +125,22 @@ def test_a_replaced_snapshot_is_deleted_and_its_reader_takes_the_new_one(store, 
         assert run(journal._snapshot("desk", snapshots[0])).seq == snapshots[-1].seq
         assert "snapshot" not in caplog.text
     assert main(["audit", "desk", "--store", store]) == 0
+
+
+@pytest.mark.slow
+def test_ended_cases_are_freed_although_python_does_not_collect(store, monkeypatch):
+    monkeypatch.setattr(collection, "CASES", 10)
+    monkeypatch.setattr(collection, "MAX_SHARE", math.inf)
+    monkeypatch.setattr(walker, "case_garbage", collection.CaseGarbage())
+    gc.disable()
+    try:
+        with hx.Lab(pool="inline", store=store, owner=ME) as lab:
+            desk = lab.queue("desk", hx.Dag.of(solve), concurrency=1)
+            desk.add({number: {"amount": number} for number in range(25)})
+            desk.wait(PATIENCE)
+            assert sum(type(each) is HeldCase and each.case.key.isdigit() for each in gc.get_objects()) < 15
+    finally:
+        gc.enable()
 
 
 def table_sizes(dask_scheduler):

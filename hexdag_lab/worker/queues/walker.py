@@ -35,6 +35,7 @@ from hexdag_lab.worker.services import WorkerServices
 from hexdag_lab.worker.steps.scope import AttemptSteps, AttemptSuspended, StepScope
 
 from .case import HeldCase
+from .collection import case_garbage
 from .stage import LoadedStage
 
 POLL_INTERVAL = 1.0  #: seconds between two questions whether there are cases, because a `Wake` can be lost
@@ -170,6 +171,7 @@ class CaseWalker:
         self._jobs.discard(job)
         held.withdrawal.end()
         held.has_left = True
+        case_garbage.note_end()
         if not job.cancelled() and (error := job.exception()) is not None and not held.is_stopped:
             self.fail(error)
 
