@@ -153,8 +153,11 @@ def table_sizes(dask_scheduler):
 def test_polls_add_no_spans_to_a_cluster_and_those_of_other_clients_stay():
     from distributed import Client, LocalCluster
 
-    options = {"n_workers": 1, "processes": False, "protocol": "tcp", "host": "127.0.0.1", "dashboard_address": None}
-    with LocalCluster(**options) as cluster, Client(cluster, set_as_default=False) as client:
+    options = {"n_workers": 1, "processes": False, "protocol": "tcp", "host": "127.0.0.1"}
+    with (
+        LocalCluster(dashboard_address="127.0.0.1:0", **options) as cluster,
+        Client(cluster, set_as_default=False) as client,
+    ):
         with hx.Lab(pool=cluster.scheduler_address, store="memory://", owner=ME) as lab:
             poll(open_desk(lab), 5)
             assert client.run_on_scheduler(table_sizes) == (1, 0)

@@ -27,7 +27,7 @@ FILLER = b"{}"  #: a row that is no command. Stores keep the end of a stream, so
 MAX_KEPT = 128  #: rows at the end of a stream that a store may keep: a folder of Consul
 
 
-class _Answer(NamedTuple):
+class _KeptAnswer(NamedTuple):
     """A row of `ANSWERED`: the number, id and run of a command, and when it was deleted, in unix seconds."""
 
     seq: int
@@ -42,11 +42,11 @@ async def read_commands(store: Store, after: int = 0, limit: int | None = None) 
     rows = await (rows_of(store, INBOX, after) if limit is None else store.read(INBOX, after, limit))
     if rows and rows[0].seq == after + 1:
         return rows
-    found = {row.seq: row for row in (*_unwrapped(await rows_of(store, HELD)), *rows) if row.seq > after}
+    found = {row.seq: row for row in (*_unwrap(await rows_of(store, HELD)), *rows) if row.seq > after}
     return sorted(found.values())[:limit]
 
 
-def _unwrapped(held: Sequence[Row]) -> list[Row]:
+def _unwrap(held: Sequence[Row]) -> list[Row]:
     parts = (row.data.partition(b" ") for row in held if row.data != FILLER)
     return [Row(int(seq), data) for seq, _, data in parts]
 
@@ -62,13 +62,13 @@ async def delete_commands(store: Store, upto: int, *, for_sure: bool = False) ->
     """Delete the answered commands up to row `upto`, and hold the others. `for_sure`: also at the end of the stream."""
     held = await rows_of(store, HELD)
     rows = [row for row in await read_commands(store) if row.seq <= upto]
-    answered = {row.seq for row, done in zip(rows, await are_answered(store, rows), strict=True) if done}
+    answered = {row.seq for row, is_answered in zip(rows, await are_answered(store, rows), strict=True) if is_answered}
     if len(answered) < len(rows):  # one that is gone by now may have lost its answer, and must not come back
         rows = [row for row in await read_commands(store) if row.seq <= upto]
-    gone = [_Answer(row.seq, *address_of(row.data), time.time()) for row in rows if row.seq in answered]
+    gone = [_KeptAnswer(row.seq, *address_of(row.data), time.time()) for row in rows if row.seq in answered]
     if entries := [json.dumps(answer).encode() for answer in gone if answer.id]:
         await store.commit(append={ANSWERED: entries})
-    was_held = {row.seq for row in _unwrapped(held)}
+    was_held = {row.seq for row in _unwrap(held)}
     is_rewritten = bool(held) and (for_sure or not was_held.isdisjoint(answered))
     held_upto = await _pad(store, HELD, held[-1].seq) if is_rewritten else 0
     for row in rows:
@@ -89,7 +89,7 @@ async def _pad(store: Store, stream: str, last: int) -> int:
 async def delete_answers(store: Store, after: int, min_age: float) -> int:
     """Delete the old answers of deleted commands, from row `after` of their list. Returns the row to go on after."""
     latest = time.time() - min_age
-    listed = [(row.seq, _Answer(*json.loads(row.data))) for row in await rows_of(store, ANSWERED, after)]
+    listed = [(row.seq, _KeptAnswer(*json.loads(row.data))) for row in await rows_of(store, ANSWERED, after)]
     if not listed or listed[0][1].at > latest:
         return after
     left = {row.seq for row in await read_commands(store)}  # a store may delete fewer than it was told
@@ -112,7 +112,7 @@ async def erase_commands(store: Store, hmac_key: HmacKey, run: str, refusal: Ref
     messages = (store_schema.unpack_command(row.data, hmac_key).message for row in own)
     # Somebody waits for the real answer of the deletion itself.
     own = [row for row, message in zip(own, messages, strict=True) if not isinstance(message, store_schema.DeleteRun)]
-    listed = (_Answer(*json.loads(row.data)) for row in await rows_of(store, ANSWERED))
+    listed = (_KeptAnswer(*json.loads(row.data)) for row in await rows_of(store, ANSWERED))
     keys = [reply_key(answer.id) for answer in listed if answer.run == run]
     keys = [key for key, found in zip(keys, await values_of(store, keys), strict=True) if found is not None]
     keys += [reply_key(id_) for row in own if (id_ := address_of(row.data)[0])]

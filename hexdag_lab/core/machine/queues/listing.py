@@ -29,9 +29,9 @@ def listing_of(numbers: Sequence[int]) -> ValueRef:
         else:
             ranges += [number - expected, 1]
         expected = number + 1
-    data = _packed([len(numbers), *ranges])
+    data = _pack([len(numbers), *ranges])
     if len(data) > MAX_LISTING:
-        data = _packed([len(numbers)])
+        data = _pack([len(numbers)])
     return ValueRef(LISTING, len(data), sha256(data).hexdigest(), data)
 
 
@@ -40,12 +40,12 @@ def is_listing(result: ValueRef | None) -> bool:
 
 
 def listed_count(listing: ValueRef) -> int:
-    return _unpacked(listing)[0]
+    return _unpack(listing)[0]
 
 
 def listed_keys(queue: QueueState, listing: ValueRef) -> list[str] | None:
     """Return the keys of a poll in their order; None if they were too many to keep."""
-    count, *ranges = _unpacked(listing)
+    count, *ranges = _unpack(listing)
     numbers: list[int] = []
     end = 0
     for gap, length in zip(ranges[::2], ranges[1::2], strict=True):
@@ -55,10 +55,10 @@ def listed_keys(queue: QueueState, listing: ValueRef) -> list[str] | None:
     return [queue.key_at(number) for number in numbers] if len(numbers) == count else None
 
 
-def _packed(numbers: list[int]) -> bytes:
+def _pack(numbers: list[int]) -> bytes:
     return zlib.compress(json.dumps(numbers, separators=(",", ":")).encode())
 
 
-def _unpacked(listing: ValueRef) -> list[int]:
+def _unpack(listing: ValueRef) -> list[int]:
     numbers: list[int] = json.loads(zlib.decompress(listing.inline or b""))
     return numbers
