@@ -77,6 +77,7 @@ def test_screens_and_exports_tell_the_two_kinds_apart(shell, monkeypatch, dry_ru
     shown["CSV"] = (shell.home / "items.csv").read_text()
     shell("calls", "desk", "--export", "calls.csv")
     shown["calls"] = (shell.home / "calls.csv").read_text()
+    assert shown["calls"].splitlines()[0].endswith(",speaker")  # after the columns that it has always had
     with zipfile.ZipFile("desk.zip") as archive:
         shown["archive"] = json.loads(archive.read("manifest.json"))
     assert [name for name, text in shown.items() if bool(re.search("(?i)dry[ _]run", str(text))) != dry_run] == []

@@ -42,6 +42,7 @@ def test_a_call_has_its_prompt_its_answer_and_its_price(lab, model):
     assert (call.replayed, call.error, run.spent) == (False, None, PRICE)
     assert [event.kind for event in run.events() if "Called" in event.kind] == ["ModelCalled"]
     assert run.calls.table().loc[0, ["node", "cost", "answer"]].tolist() == ["plan", 0.01, call.answer]
+    assert list(run.calls.table())[12:] == ["is_cut", "error", "messages", "answer", "tool_calls", "speaker"]
 
 
 def test_the_calls_of_a_map_name_their_items(lab, model):

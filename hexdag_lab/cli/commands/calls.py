@@ -15,7 +15,7 @@ from hexdag_lab.core.base.safe_text import quoted, safe_line
 from hexdag_lab.core.base.wording import counted, dollars
 from hexdag_lab.core.studies.terms import is_study, parent_of
 from hexdag_lab.lab import Lab
-from hexdag_lab.runtime.publish.call_list import FIGURES, CallList, ModelCall
+from hexdag_lab.runtime.publish.call_list import FIGURES, LAST_COLUMNS, CallList, ModelCall
 
 from .studies import chosen_study
 
@@ -153,7 +153,7 @@ def _export(calls: CallList, numbers: list[int], path: Path, *, for_excel: bool,
     records = (_record(number, calls[number]) | mark for number in numbers)
     escaped = 0
     if path.suffix == ".csv":
-        escaped = export_csv(path, _csv_rows([*EXPORTED, *mark], records), for_excel=for_excel)
+        escaped = export_csv(path, _csv_rows([*EXPORTED, *mark, *LAST_COLUMNS], records), for_excel=for_excel)
     else:
         # A prompt may have half of a character, which becomes the escape that JSON has for it.
         with path.open("x", encoding="utf-8", errors="backslashreplace", newline="") as file:
@@ -164,7 +164,7 @@ def _export(calls: CallList, numbers: list[int], path: Path, *, for_excel: bool,
 
 
 def _record(number: int, call: ModelCall) -> dict[str, Any]:
-    return {"number": number} | {name: getattr(call, name) for name in (*FIGURES, *TEXTS)}
+    return {"number": number} | {name: getattr(call, name) for name in (*FIGURES, *TEXTS, *LAST_COLUMNS)}
 
 
 def _csv_rows(heads: list[str], records: Iterable[dict[str, Any]]) -> Iterable[Iterable[Any]]:

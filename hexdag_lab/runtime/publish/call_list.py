@@ -31,8 +31,9 @@ MAX_LINE = 120  #: characters of a call in a repr
 MAX_SERVER_MESSAGE = 2000  #: characters
 FIGURES = (
     "node", "item", "agent", "experiment", "version", "model", "input_tokens", "output_tokens", "cost", "is_estimate",
-    "seconds", "replayed", "is_cut", "speaker",
+    "seconds", "replayed", "is_cut",
 )  # fmt: skip
+LAST_COLUMNS = ("speaker",)  #: new columns come after the texts, since programs also read a table by position
 
 ReadTexts = Callable[[CallText], CallTexts]
 WhyHidden = Callable[[CallEntry], str]
@@ -180,7 +181,8 @@ class ModelCall:
 
     def figures(self) -> dict[str, Any]:
         """Return its attributes without any text of the prompt, the answer or the server."""
-        return {name: getattr(self, name) for name in FIGURES} | {"error": self.fault or None}
+        figures = {name: getattr(self, name) for name in FIGURES}
+        return figures | {"error": self.fault or None, "speaker": self.speaker}
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, ModelCall) and self._entry == other._entry
@@ -284,9 +286,9 @@ class CallList(Sequence[ModelCall]):
     def table(self) -> Any:
         """Return a pandas DataFrame with a row for each call, with its prompt and its answer."""
         pd: Any = import_module("pandas")
-        texts = ("error", "messages", "answer", "tool_calls")
-        rows = [{name: getattr(call, name) for name in (*FIGURES, *texts)} for call in self]
-        table = pd.DataFrame(rows, columns=[*FIGURES, *texts])
+        columns = [*FIGURES, "error", "messages", "answer", "tool_calls", *LAST_COLUMNS]
+        rows = [{name: getattr(call, name) for name in columns} for call in self]
+        table = pd.DataFrame(rows, columns=columns)
         table["item"] = pd.Series([row["item"] for row in rows], dtype=object)  # beside None, 29 would become 29.0
         return table
 
