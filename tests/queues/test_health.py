@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import sqlite3
+from contextlib import closing
 from dataclasses import replace
 from statistics import median
 
@@ -165,12 +167,18 @@ def test_the_table_of_cases_has_times_actions_and_approvers(desk):
     archive(desk)
     cases = desk.cases.to_pandas()
     approved = cases.loc["approved"]
-    assert (approved["actions"], approved["approvers"], approved["first_version"]) == (["pay"], [ME], 1)
+    assert (approved["actions"], approved["approvers"], approved["first_version"]) == ("pay", ME, 1)
     assert approved["added_at"] <= approved["began_at"] < approved["ended_at"]
-    assert str(cases["began_at"].dt.tz) == "UTC"
+    assert cases["began_at"].dt.tz is None  # which a workbook cannot hold
     assert list(cases.index[cases["began_at"].isna()]) == ["before"]
     assert list(cases.index[cases["overruled"]]) == ["corrected", "rejected"]
     assert list(cases.index[cases["automatic"]]) == ["plain", "unlucky"]
+
+
+def test_the_columns_for_a_chart_can_be_saved_in_a_database(desk):
+    cases = desk.cases.to_pandas().loc[:, "added_at":].drop_duplicates()
+    with closing(sqlite3.connect(":memory:")) as database:
+        assert cases.to_sql("cases", database) == len(desk.cases)
 
 
 def test_a_stage_keeps_its_column_if_a_new_one_has_its_name(lab):

@@ -299,6 +299,7 @@ def _history_frame(cases: Sequence[Case]) -> Any:
     rows = [case._row for case in cases]
     # Each case would otherwise keep all its steps in memory, which it has read from the archive.
     actions = [Case(case._run, case._row, case._reader).actions for case in cases]
+    # No lists and no time zone: with those, `to_sql`, `drop_duplicates` and `to_excel` refuse the whole table.
     columns: dict[str, list[Any]] = {
         "seconds": [row.facts.seconds for row in rows],
         "waited": [row.facts.waited for row in rows],
@@ -306,13 +307,13 @@ def _history_frame(cases: Sequence[Case]) -> Any:
         "has_failed": [row.facts.has_failed for row in rows],
         "overruled": [row.facts.is_overruled for row in rows],
         "automatic": [row.is_automatic for row in rows],
-        "actions": [[action.name for action in own] for own in actions],
-        "approvers": [sorted({name for action in own for name in action.approved_by}) for own in actions],
+        "actions": [", ".join(action.name for action in own) for own in actions],
+        "approvers": [", ".join(sorted({name for action in own for name in action.approved_by})) for own in actions],
     }
     frame = frame_of([row.key for row in rows], columns)
     for place, name in enumerate(("added_at", "began_at", "ended_at")):
         times = [getattr(row, name) or nan for row in rows]
-        frame.insert(place, name, import_pandas().to_datetime(times, unit="s", utc=True))
+        frame.insert(place, name, import_pandas().to_datetime(times, unit="s"))
     return frame
 
 
@@ -446,8 +447,8 @@ class CaseList(Mapping[str, Case]):
         column is_estimate marks it. A queue with groups also has group and received_by.
 
         For charts, there are added_at, began_at and ended_at in UTC; the seconds of work, and those that it has waited
-        for people; first_version, has_failed, overruled and automatic, as `Queue.health` counts them; and lists of the
-        names of its actions and their approvers. If a stage or a test has such a name, the column gets " (case)".
+        for people; first_version, has_failed, overruled and automatic, as `Queue.health` counts them; and the names
+        of its actions and their approvers, with commas. If a stage or a test has that name, the column gets " (case)".
         """
         cases = list(self.values())
         columns = {name: [getattr(case, name) for case in cases] for name in ("state", "stage", "version", "cost")}
