@@ -268,6 +268,12 @@ def test_an_agent_that_owns_nothing_is_not_asked_about_calls(lab, book, policy, 
     assert ("coach" in [seat.id for seat in voters]) is is_asked
 
 
+def test_an_agent_that_owns_the_lab_decides_the_calls_of_the_owners_nodes(book):
+    with hx.Lab(pool="inline", owner=hx.Agent("boss")) as lab:
+        call = waiting_call(open_desk(lab, book, tool_policy=hx.Owners({"*": "owner"})))
+        assert call.tally.needs == ("boss",)
+
+
 def test_an_agent_that_is_not_asked_about_a_call_may_still_give_its_opinion(lab, book):
     lab.add_agent(hx.Agent("coach"))
     call = waiting_call(open_desk(lab, book, tool_policy=LENA))

@@ -46,8 +46,8 @@ def _voters(state: RunState, call: ProposedCall) -> tuple[Seat, ...]:
     if call.needs_person or not state.tools.vote.asks_agents:
         return tuple(seat for seat in members if seat.human)
     callers = callers_of(state, call)
-    asks = state.tools.vote.asks
-    return tuple(seat for seat in members if seat.human or (seat.id not in callers and asks(seat.id, call.node)))
+    asked = {seat.id for seat in members if state.tools.vote.asks(seat.id, call.node, state.owner)}
+    return tuple(seat for seat in members if seat.human or (seat.id in asked and seat.id not in callers))
 
 
 def people_who_decide_calls(state: RunState, node: str) -> set[str]:

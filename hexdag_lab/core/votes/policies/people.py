@@ -294,12 +294,13 @@ class Owners(Policy):
             return joined(Verdict.PENDING, pending)
         return joined(Verdict.YES, opinions) if opinions else Opinion(Verdict.NONE, "")
 
-    def asks(self, agent: str, node: str) -> bool:
+    def asks(self, agent: str, node: str, owner: str) -> bool:
         """Return whether an agent's ballot can count on a proposal that touches only this node.
 
         :meta private:
         """
-        return bool(self.more) or any(agent in who for pattern, who in self.of.items() if fnmatchcase(node, pattern))
+        names = {name for pattern, who in self.of.items() if fnmatchcase(node, pattern) for name in who}
+        return bool(self.more) or agent in names or (agent == owner and OWNER in names)
 
     def _owned(self, electorate: Electorate) -> dict[str, tuple[str, ...]]:
         """Changed node -> the owners of whom one must approve, once for each distinct group of owners."""

@@ -44,9 +44,9 @@ class ToolVote(WrappingPolicy):
         """Whether the ballot of an agent can matter. If not, no agent gets the arguments."""
         return not all(isinstance(rule, HumanApproval | OwnerDecides | Deadline) for rule in rules_in(self.policy))
 
-    def asks(self, agent: str, node: str) -> bool:
-        """Whether one agent's ballot can matter for the calls of a node."""
-        return self.asks_agents and _hears(self.policy, agent, node)
+    def asks(self, agent: str, node: str, owner: str) -> bool:
+        """Whether one agent's ballot can matter for the calls of a node. The lab's `owner` may be an agent too."""
+        return self.asks_agents and _hears(self.policy, agent, node, owner)
 
     @property
     def earned_trust(self) -> EarnedTrust | None:
@@ -126,11 +126,11 @@ class ToolVote(WrappingPolicy):
         return opinion
 
 
-def _hears(policy: Policy, agent: str, node: str) -> bool:
+def _hears(policy: Policy, agent: str, node: str, owner: str) -> bool:
     if isinstance(policy, Both | Either):
-        return any(_hears(part, agent, node) for part in policy.parts)
+        return any(_hears(part, agent, node, owner) for part in policy.parts)
     if isinstance(policy, Owners):
-        return policy.asks(agent, node)
+        return policy.asks(agent, node, owner)
     return not isinstance(policy, HumanApproval | OwnerDecides | Deadline)
 
 
