@@ -40,16 +40,18 @@ def with_new_defaults(value: Any) -> Any:
 def _fill_record(record: Any) -> Iterator[Any]:
     """Set the missing fields that have a default, and yield the values of all fields."""
     for name, default in _defaults(record).items():
-        # Not `hasattr`, which would also find a `Field` on the class.
-        is_missing = name not in getattr(record, "__dict__", ()) and not _has_slot_value(record, name)
-        if is_missing and default is not None:
+        on_class = inspect.getattr_static(type(record), name, None)
+        if name in getattr(record, "__dict__", ()):
+            yield vars(record)[name]
+        elif inspect.ismemberdescriptor(on_class) and hasattr(record, name):  # a slot
+            yield getattr(record, name)
+        elif default is not None and not _is_computed(on_class):
             object.__setattr__(record, name, default())  # it may be frozen
-        yield getattr(record, name, None)
 
 
-def _has_slot_value(record: Any, name: str) -> bool:
-    """Whether a slot, a property or another descriptor has a value for this field."""
-    return inspect.isdatadescriptor(getattr(type(record), name, None)) and hasattr(record, name)
+def _is_computed(on_class: object) -> bool:
+    """Whether code provides a field. That may fail or query a database, as a lazy relationship of SQLAlchemy does."""
+    return inspect.isdatadescriptor(on_class) and not inspect.ismemberdescriptor(on_class)
 
 
 def _defaults(record: Any) -> dict[str, Default | None]:

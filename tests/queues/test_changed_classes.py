@@ -2,6 +2,7 @@
 
 import subprocess
 import sys
+from dataclasses import dataclass
 from types import ModuleType
 
 import pytest
@@ -35,6 +36,28 @@ def test_an_old_value_gets_the_new_defaults_of_its_class(monkeypatch, head, defa
     (ticket,) = stored.read_for_case(ref, bytes)["tickets"]
     assert ticket == models.Ticket(order="new")
     assert list(ticket.tags) == ["new"]
+
+
+class NotLoaded:
+    """Like a lazy relationship of a row whose session has ended."""
+
+    def __get__(self, record, kind):
+        if record is None:
+            return self
+        raise RuntimeError("the row is not bound to a session")
+
+    def __set__(self, record, value):
+        pass
+
+
+@dataclass
+class Row:
+    order: str
+    lines: NotLoaded = NotLoaded()
+
+
+def test_a_field_that_is_loaded_on_demand_is_left_alone():
+    assert vars(stored.read_for_case(values.encode(Row("O-1")), bytes)) == {"order": "O-1"}
 
 
 MODELS = "from pydantic import BaseModel\n\nclass Ticket(BaseModel):\n    order: str\n"
