@@ -50,6 +50,15 @@ def test_a_difference_that_is_masked_or_cut_off_is_not_taken_for_prose():
         assert [found.change for found in diff_actions([old], [other])] == ["changed"]
 
 
+def test_a_reworded_call_is_known_although_an_earlier_release_has_recorded_its_empty_self():
+    old = ActionCall("mail", {"self": {}, "text": "We have refunded your order."}, "old")
+    new = ActionCall("mail", {"text": "Your order has been refunded."}, "new")
+    assert [each.change for each in diff_actions([old], [new])] == ["text"]
+    assert [each.change for each in diff_actions([old._replace(arguments={"self": {"to": "eve"}})], [new])] == [
+        "changed"
+    ]
+
+
 def test_a_call_is_paired_with_the_one_that_is_most_like_it():
     before = [call(order="A", amount=40), call(order="B", amount=90)]
     assert diff_actions(before, [call(order="B", amount=40)]) == [

@@ -130,13 +130,19 @@ def is_reworded(old: ActionCall, new: ActionCall) -> bool:
 def is_same_but_for_prose(old: Any, new: Any) -> bool:
     """Compare JSON data. Texts of four words or more may differ, if they have the same numbers and addresses."""
     if isinstance(old, Mapping) and isinstance(new, Mapping):
-        return old.keys() == new.keys() and all(is_same_but_for_prose(old[name], new[name]) for name in old)
+        names = _argument_names(old)
+        return names == _argument_names(new) and all(is_same_but_for_prose(old[name], new[name]) for name in names)
     if isinstance(old, list | tuple) and isinstance(new, list | tuple):  # the journal turns lists into tuples
         return len(old) == len(new) and all(map(is_same_but_for_prose, old, new))
     if isinstance(old, str) and isinstance(new, str) and old != new:
         facts = _facts_in(old)
         return facts is not None and facts == _facts_in(new) and not _has_other_currency(old, new)
     return bool(old == new) and isinstance(old, bool) == isinstance(new, bool)
+
+
+def _argument_names(arguments: Mapping[str, Any]) -> set[str]:
+    """Return the keys, without the empty `self` that 0.8 has recorded for a method of an object without data."""
+    return {name for name, value in arguments.items() if (name, value) != ("self", {})}
 
 
 def strip_wording(value: Any) -> Any:
