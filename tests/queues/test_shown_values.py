@@ -14,10 +14,12 @@ from pydantic import BaseModel, SecretStr
 import hexdag_lab as hx
 from hexdag_lab.core.base.codec import decode, encode
 from hexdag_lab.core.base.secrets import HIDDEN
+from hexdag_lab.runtime.publish.conversations.reader import ConversationReader
 from hexdag_lab.runtime.publish.run_view import case_view, step_reader
 from hexdag_lab.runtime.publish.shown_cases import shown_results, shown_value, shows_text
 from hexdag_lab.serialization import values
 from hexdag_lab.serialization.shown_fields import MAX_STORED, ShownFields, read_fields, with_fields
+from hexdag_lab.views.model.conversation import ConversationPage
 
 
 class Order(BaseModel):
@@ -114,3 +116,27 @@ def test_a_case_is_read_and_found_without_unpickling(monkeypatch: pytest.MonkeyP
             assert [found.key for found in desk.cases.page(search=text).cases] == ["A"]
         assert not shows_text(case, "lamp")
         assert loaded == []
+
+
+@hx.tool(read_only=True)
+def count_stock(item: str) -> dict[str, int]:
+    return {item: 3}
+
+
+@hx.node
+def check_stock() -> int:
+    return count_stock(look_up("sofa").item)["grey sofa"]
+
+
+def test_a_rewind_offers_no_fields_in_place_of_the_object_that_a_tool_has_returned() -> None:
+    with hx.Lab(pool="inline", owner="dana") as lab:
+        run = lab.start(hx.Dag.of(check_stock))
+        run.wait()
+        reader = ConversationReader("check_stock")
+        page = ConversationPage(run.state, "dana", {"node": "check_stock"})
+        page.thread(reader.read(run.view, None), "run")
+        page.offer_rewinds(reader)
+        assert {turn["name"]: turn["rewind"] for turn in page.turns.values()} == {
+            "look_up": "afresh",
+            "count_stock": "edit",
+        }

@@ -138,6 +138,6 @@ class ConversationPage:
         steps = {step.id: step for step in reader.steps if step.recorded and not step.depth and not step.why_no_text}
         for id_, data in self.turns.items():
             if (step := steps.get(data["step_id"])) is not None and step.kind != "receive":
-                is_object = step.kind == "tool" and step.state == "done" and step.id not in reader.values
+                is_object = step.kind == "tool" and step.state == "done" and not reader.has_plain_result(step)
                 has_no_result = step.kind == "model" or id_ + RESULT in self.turns
                 data["rewind"] = "afresh" if has_no_result or is_object else "edit"

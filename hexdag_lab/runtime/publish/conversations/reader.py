@@ -39,7 +39,7 @@ class ConversationReader:
 
     Attributes:
         steps: Those of the latest reading. `state` is the run that it has read, or the trial as a run.
-        values: The whole results of its tools by step id, if they are plain data.
+        values: The whole results of its tools by step id, if they are plain data; of other objects, their fields.
     """
 
     state: RunState
@@ -53,6 +53,7 @@ class ConversationReader:
         self._read_steps: list[tuple[object, ...]] = []
         self.steps: list[RecordedStep] = []
         self.values: dict[str, Any] = {}
+        self._objects = set[str]()
 
     def items(self, view: RunView) -> ItemReader:
         """Return the node's items as they are now."""
@@ -146,6 +147,10 @@ class ConversationReader:
                 transcript.add_tool(index, step, step.result, is_preview=step.result is not None)
         self._transcript, self._read_steps = transcript, read_steps
 
+    def has_plain_result(self, step: RecordedStep) -> bool:
+        """Whether a tool's result is plain data. The fields of an object are only shown, and cannot stand in for it."""
+        return step.id in self.values and step.id not in self._objects
+
     def _has_value(self, view: RunView, step: RecordedStep) -> bool:
         """Read the result of a tool. Of a pickle, which would run code, only the stored fields are read."""
         entry = self.state.steps.entries.get(step.id)
@@ -154,6 +159,7 @@ class ConversationReader:
             return False
         if step.id not in self.values and (fields := read_fields(kept)) is not None:
             self.values[step.id] = plain_data(fields.data)
+            self._objects.add(step.id)
         if step.id not in self.values and kept.codec in DATA_CODECS and kept.size <= MAX_RESULT:
             try:
                 self.values[step.id] = _batches_of(view)(kept)
