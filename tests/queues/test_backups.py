@@ -15,6 +15,7 @@ from pathlib import Path
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.runtime.journal.compaction import Compaction
 from tests.queues.walking import ME, PATIENCE, lines, open_desk, settle, states, write
 from tests.runtime.failover import LEADS, served
 
@@ -134,6 +135,13 @@ def shell(script: str, **variables: str) -> str:
     return done.stdout + done.stderr
 
 
+def clean_up(lab: hx.Lab) -> None:
+    """Move all rows to the blobs, and drop the replaced snapshot."""
+    shipping = lab._connection.shipping
+    lab._connection.in_store(lambda store: Compaction(store, shipping.blobs, shipping.key, 1).compact("desk", keep=0))
+    shell("hexdag-lab gc --older-than 0")
+
+
 def tickets(**amounts: int) -> dict[str, dict]:
     return {key: {"id": key, "amount": amount} for key, amount in amounts.items()}
 
@@ -144,19 +152,19 @@ def tickets(**amounts: int) -> dict[str, dict]:
 def test_the_restore_of_a_running_labs_backup_repeats_only_what_was_not_marked(book, tmp_path):
     (back_up,) = commands_of("Back up")
     put_in_place, mark, cancel, resume = commands_of("Restore")
-    # The worst moment for a clean-up is between the copy of the store and that of the blobs.
-    cleaning = back_up.replace(
-        "\ntar ", "\nhexdag-lab pause desk; hexdag-lab compact desk; hexdag-lab resume desk\ntar "
-    )
+    copy_store, tar, copy_blobs = back_up.partition("\ntar ")
     with lab_in(".hexdag") as lab:
         desk = open_desk(lab, book, solve)
         desk.add(tickets(T1=10, T2=200))
         (request,) = desk.wait_for_inbox(PATIENCE)
         settle(desk)
-        shell("hexdag-lab compact desk")
+        clean_up(lab)
         blobs = set(Path(".hexdag/blobs").glob("??/*"))
-        shell(cleaning)
+        desk.rate("T1", "good")  # rows that are still in the store
+        shell(copy_store)
+        clean_up(lab)  # at the worst moment
         assert blobs - set(Path(".hexdag/blobs").glob("??/*")), "the snapshot that the backup names is gone"
+        shell(f"set -e{tar}{copy_blobs}")
         request.vote(ME, "approve")
         desk.add(tickets(T3=30, T4=40))
         desk.wait(PATIENCE)
