@@ -176,7 +176,7 @@ def test_the_table_of_cases_has_times_actions_and_approvers(desk):
 
 
 def test_the_columns_for_a_chart_can_be_saved_in_a_database(desk):
-    cases = desk.cases.to_pandas().loc[:, "added_at":].drop_duplicates()
+    cases = desk.cases.to_pandas().loc[:, "added_at":]
     with closing(sqlite3.connect(":memory:")) as database:
         assert cases.to_sql("cases", database) == len(desk.cases)
 
