@@ -291,7 +291,8 @@ class Queue(Run):
         if len(view.cases) <= MAX_EAGER:
             return {**shared, **{stage: view.result(stage) for stage in stages}}
         promise = partial(self._connection.unread.promise, run=self.id, version=view.state.version)
-        return LazyResults({**shared, **{stage: promise(partial(view.result, stage)) for stage in stages}})
+        unread = dict(dict.items(shared))  # any other copy would load the source's cases
+        return LazyResults(unread | {stage: promise(partial(view.result, stage)) for stage in stages})
 
     def wait(self, timeout: float | None = None) -> dict[str, Any]:
         """Wait for a poll under way, and until the cases known by then have ended. `await desk` does the same.

@@ -21,7 +21,7 @@ from hexdag_lab.core.machine.execution.lost_results import lost
 from hexdag_lab.core.machine.execution.pruning import is_pruned
 from hexdag_lab.core.machine.explain.outdated import why_outdated
 from hexdag_lab.core.machine.explain.turns import failed_agents, why_no_plan
-from hexdag_lab.core.machine.queues.listing import is_listing
+from hexdag_lab.core.machine.queues.listing import has_only_count, is_listing
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.run import SETTLED, Failure, NodeState, RunStatus
 from hexdag_lab.core.runs.value import ValueRef
@@ -47,7 +47,7 @@ def results_of(connection: Connection, view: RunView, *, readable: bool = False)
     """Return the results so far. With `readable`, those that are found to be unreadable are left out."""
     found, state = {}, view.state
     for name, rec in sorted(state.nodes.items()):
-        if rec.state is not NodeState.SUCCEEDED:
+        if rec.state is not NodeState.SUCCEEDED or (readable and has_only_count(rec.result)):
             continue
         if rec.result is not None and rec.result.size >= LAZY and _stays(connection, state, name, rec.result):
             read = partial(read_result, connection, view.id, name, rec.fence, rec.result)

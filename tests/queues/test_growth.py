@@ -23,6 +23,7 @@ from hexdag_lab.runtime.journal.blob_collection import names_in_journal
 from hexdag_lab.runtime.journal.compaction import Compaction
 from hexdag_lab.runtime.journal.journal import Journal
 from hexdag_lab.runtime.journal.missing_blobs import missing_blobs
+from hexdag_lab.runtime.publish.cases import CaseList
 from hexdag_lab.worker.queues import collection, walker
 from hexdag_lab.worker.queues.case import HeldCase
 from tests.queues.walking import ME, PATIENCE
@@ -86,8 +87,36 @@ def test_a_listing_has_its_keys_in_order(numbers):
 
 
 def test_a_listing_of_many_scattered_cases_has_only_their_count():
-    listing = listing_of(Random(0).sample(range(3000), 2000))
+    listing = listing_of(Random(0).sample(range(30_000), 2000))
     assert (listed_count(listing), listed_keys(QueueState(None), listing)) == (2000, None)
+
+
+def test_a_listing_of_many_shuffled_cases_has_them_in_the_order_of_their_arrival():
+    numbers = Random(0).sample(range(3000), 2000)
+    queue = QueueState(None).with_arrivals(map(str, range(3000)))
+    assert listed_keys(queue, listing_of(numbers)) == list(map(str, sorted(numbers)))
+
+
+@hx.node
+def open_tickets():
+    return {"T1": 1, "T2": 2}
+
+
+@hx.node(each="open_tickets")
+def double(amount):
+    return 2 * amount
+
+
+@pytest.mark.parametrize(("limit", "nodes"), [(1000, ["open_tickets", "double"]), (0, ["double"])])
+def test_waiting_for_a_large_queue_reads_no_case_of_its_source(store, monkeypatch, limit, nodes):
+    monkeypatch.setattr("hexdag_lab.core.machine.queues.listing.MAX_LISTING", limit)
+    monkeypatch.setattr("hexdag_lab.lab.results.MAX_EAGER", 1)
+    monkeypatch.setattr("hexdag_lab.lab.queue.MAX_EAGER", 1)
+    read = []
+    monkeypatch.setattr(CaseList, "listed_in", lambda *given: read.append(given))
+    with hx.Lab(pool="inline", store=store, owner=ME) as lab:
+        results = lab.queue("desk", hx.Dag.of(open_tickets, double), every=3600).wait(PATIENCE)
+        assert (list(results), results["double"], read) == (nodes, {"T1": 2, "T2": 4}, [])
 
 
 def test_the_results_that_an_earlier_release_has_stored_are_unused_after_the_next_poll(store):

@@ -269,7 +269,7 @@ def test_an_agent_that_owns_nothing_is_not_asked_about_calls(lab, book, policy, 
 
 
 def test_an_agent_that_owns_the_lab_decides_the_calls_of_the_owners_nodes(book):
-    with hx.Lab(pool="inline", owner=hx.Agent("boss")) as lab:
+    with hx.Lab(pool="inline", store="memory://", owner=hx.Agent("boss")) as lab:
         call = waiting_call(open_desk(lab, book, tool_policy=hx.Owners({"*": "owner"})))
         assert call.tally.needs == ("boss",)
 

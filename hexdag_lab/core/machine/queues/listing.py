@@ -16,11 +16,20 @@ from hexdag_lab.core.runs.value import ValueRef
 from .state import QueueState
 
 LISTING = "cases"  #: `ValueRef.codec` of such a result
-MAX_LISTING = 1000  #: bytes; beyond that, only the count is kept
+MAX_LISTING = 1000  #: bytes; beyond that, the order is given up, and then all but the count
 
 
 def listing_of(numbers: Sequence[int]) -> ValueRef:
     """Return the result of a poll that has listed the cases with these numbers."""
+    data = _pack_ranges(numbers)
+    if len(data) > MAX_LISTING:
+        data = _pack_ranges(sorted(numbers))
+    if len(data) > MAX_LISTING:
+        data = _pack([len(numbers)])
+    return ValueRef(LISTING, len(data), sha256(data).hexdigest(), data)
+
+
+def _pack_ranges(numbers: Sequence[int]) -> bytes:
     ranges: list[int] = []
     expected = 0
     for number in numbers:
@@ -29,14 +38,19 @@ def listing_of(numbers: Sequence[int]) -> ValueRef:
         else:
             ranges += [number - expected, 1]
         expected = number + 1
-    data = _pack([len(numbers), *ranges])
-    if len(data) > MAX_LISTING:
-        data = _pack([len(numbers)])
-    return ValueRef(LISTING, len(data), sha256(data).hexdigest(), data)
+    return _pack([len(numbers), *ranges])
 
 
 def is_listing(result: ValueRef | None) -> bool:
     return result is not None and result.codec == LISTING
+
+
+def has_only_count(result: ValueRef | None) -> bool:
+    """Whether a result is that of a poll whose cases were too scattered to be listed."""
+    if result is None or not is_listing(result):
+        return False
+    count, *ranges = _unpack(result)
+    return count > 0 and not ranges
 
 
 def listed_count(listing: ValueRef) -> int:
