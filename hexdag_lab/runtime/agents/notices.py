@@ -275,14 +275,17 @@ def _queue_notices(state: RunState, queue: QueueState) -> Iterator[Notice]:
 
 
 def _worse_notices(state: RunState, queue: QueueState, since: float) -> Iterator[Notice]:
-    """Yields a notice of each verdict "worse". One from before `since` was told by the process before a restart."""
+    """Yields a notice of each verdict "worse". Of those before `since`, only that on the newest version is news.
+
+    Each is a series of its own, so the store remembers whether it was sent, and no quiet hour delays the next."""
     for outcome in queue.outcomes.values():
-        if outcome.verdict != "worse" or outcome.at < since:
+        if outcome.verdict != "worse" or (outcome.at < since and outcome.version != state.version):
             continue
         headline, details = describe_outcome(state, outcome)
         reason = " ".join([headline, *details, *revert_advice(state, outcome)])
         for notice in _of_queue(state, f"{WORSE}/{outcome.version}", f"is worse since v{outcome.version}", reason):
-            yield notice._replace(body={**notice.body, "kind": WORSE, "proposal": outcome.proposal})
+            body = {**notice.body, "kind": WORSE, "proposal": outcome.proposal}
+            yield notice._replace(body=body, series=notice.id, news_at=outcome.at)
 
 
 def _of_queue(state: RunState, subject: str, problem: str, reason: str) -> Iterator[Notice]:

@@ -74,6 +74,7 @@ def test_the_revert_is_an_open_proposal_that_can_be_tested(desk, worse):
     assert revert.test(cases=5).broken == []
     desk.apply(revert)
     assert desk.queue.dag == desk.queue.versions[0].dag
+    assert told(desk, since=time.time()) == []  # to a later notifier, a reverted version is no news
     assert (worse.outcome.after, revert.outcome.verdict) == (Period(20, 10), "watching")
     with pytest.raises(hx.Refused, match="moved on to v3"):
         worse.propose_revert()
@@ -284,12 +285,13 @@ def test_a_restart_between_a_case_and_its_verdict(tmp_path):
         started = time.time()
         desk._queue = lab.queue("ap")
         desk.decide_calls("reject")
-        assert (lab.proposal(id_).outcome.verdict, len(told(desk, started))) == ("worse", 1)
+        (notice,) = told(desk, started)
+        assert (lab.proposal(id_).outcome.verdict, notice.series) == ("worse", notice.id)
     with open_lab() as lab:
         started = time.time()
         desk._queue = lab.queue("ap")
         desk.handle(CRASHES, FINE)
-        assert (desk.verdicts(), told(desk, started)) == ([(2, "worse")], [])
+        assert (desk.verdicts(), told(desk, started)) == ([(2, "worse")], [notice])
         desk.apply(lab.proposal(id_).propose_revert())
     report = audit(store, "ap")
     assert (report.findings, [outcome.verdict for outcome in report.verdicts]) == ((), ["worse"])
