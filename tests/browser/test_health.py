@@ -36,6 +36,8 @@ def test_a_worse_change_is_read_traced_to_its_cases_and_reverted(lab, worse, pag
         expect(report.get_by_role("button", name="Propose the revert")).to_have_count(0)
 
         phone = pages.open(f"{serving.address}?token=t&page=Run", color_scheme="dark", **PHONE)
+        tab(phone, "Decide")
+        expect(phone.locator(".decided > summary")).to_contain_text("Worse: 4 of 5 cases went wrong")
         tab(phone, "Compare")
         phone.get_by_role("button", name="Propose the revert").click()
         expect(phone.locator(".worse .said")).to_contain_text("Proposed.")

@@ -10,6 +10,7 @@ from prometheus_client.parser import text_string_to_metric_families
 
 import hexdag_lab as hx
 from hexdag_lab.core.machine.queues import outages
+from hexdag_lab.core.machine.queues.watches import worse_now
 from hexdag_lab.core.runs.budget import DAY
 from hexdag_lab.lab.connection.service_log import ServiceLog
 from hexdag_lab.lab.lab import connection_of
@@ -192,6 +193,33 @@ def test_failed_cases_of_the_quiet_hour_are_told_when_it_ends(tmp_path, monkeypa
         assert body["count"] == 3
         assert PRIVATE not in json.dumps(body)
         assert mailbox.news(lab, "failed", after=DAY) == []
+
+
+def make_worse(desk):
+    add(desk, **{f"early{number}": 1 for number in range(30)})
+    change_to(desk, solve_nothing)
+    add(desk, **{f"late{number}": 1 for number in range(5)})
+    assert worse_now(desk.state) is not None
+
+
+@pytest.mark.slow
+def test_worse_is_told_once_even_if_the_leader_has_died_before_sending_it(tmp_path, monkeypatch):
+    mailbox = Mailbox(monkeypatch)
+    with lab_in(tmp_path) as lab:
+        make_worse(desk_in(lab, tmp_path))
+    for expected in (["queue desk is worse since v2"], []):
+        with lab_in(tmp_path) as lab:
+            lab.attach("desk")
+            assert [body["summary"] for body in mailbox.news(lab, "needed")] == expected
+            assert mailbox.news(lab, "needed", after=DAY) == []
+
+
+@pytest.mark.slow
+def test_health_says_how_to_leave_a_worse_version(shell, desk):
+    make_worse(desk)
+    text = shell.elsewhere("health", "desk")
+    assert "`hexdag-lab revert desk 1` goes back to v1" in text
+    assert text.splitlines()[-1] == "no other problems found"
 
 
 def test_the_log_has_versions_outages_and_verdicts_but_no_case(lab, desk, monkeypatch):

@@ -11,7 +11,7 @@ from hexdag_lab.core.machine.evolve import replayed
 from hexdag_lab.core.runs.budget import DAY
 from hexdag_lab.runtime.publish import past_cases
 from hexdag_lab.views.model.health import MAX_DAYS, MIN_DAYS, health_page
-from tests.queues.outcomes.desks import CRASHES, FINE, WatchedDesk
+from tests.queues.outcomes.desks import CRASHES, FINE, WatchedDesk, make_dag
 from tests.queues.test_archive import archive
 from tests.queues.walking import ME
 from tests.runtime.kit import until
@@ -65,6 +65,17 @@ def test_compare_shows_the_health_of_a_queue_without_reading_the_archive(worse, 
     assert page["worse"]["headline"][1] == "4 of 5 cases"
     assert [(row["period"], row["verdict"]) for row in page["versions"]] == [("v2", "worse"), ("v1", "")]
     assert page["versions"][0]["counts"] == {"cases": 5, "failed": 4, "wrong": 4, "automatic": 1}
+
+
+def test_a_change_from_a_cell_is_named_by_what_it_changes(lab):
+    desk = WatchedDesk(lab)
+    desk.handle(*[FINE] * 20)
+    (change,) = lab.queue("ap", make_dag(limit=200)).inbox()
+    desk.apply(change)
+    desk.handle(*[CRASHES] * 5)
+    page = health_page(desk.queue.state)
+    assert [row["reason"] for row in page["versions"]] == ["Change solve", "started"]
+    assert page["worse"]["headline"][0] == 'Since "Change solve", '
 
 
 def test_each_figure_opens_the_cases_that_it_counts(worse, open_health):

@@ -8,6 +8,7 @@ import json
 from hexdag_lab.cli.parser import Commands, screen, watched
 from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.base.wording import duration, short_cost
+from hexdag_lab.core.machine.explain.outcome import revert_advice
 from hexdag_lab.core.machine.queues.watches import worse_now
 from hexdag_lab.lab.queues.status import QueueStatus, VersionHealth, parse_wait, queue_status
 
@@ -40,8 +41,8 @@ def _health(options: argparse.Namespace) -> int:
             print(f"queue {queue.id} is {status['status']} on v{status['version']}, and has {queue.cases}\n")
             _print_versions(status["versions"])
             if (outcome := worse_now(queue.state)) is not None:
-                print(f"v{outcome.version} is {outcome}")
-            _print_problems(status)
+                print(f"v{outcome.version} is {outcome}", *revert_advice(queue.state, outcome), sep="\n")
+            _print_problems(status, is_worse=outcome is not None)
     return 0 if status["ok"] else 1
 
 
@@ -61,10 +62,10 @@ def _print_versions(versions: list[VersionHealth]) -> None:
     print()
 
 
-def _print_problems(status: QueueStatus) -> None:
+def _print_problems(status: QueueStatus, *, is_worse: bool) -> None:
     if waits := [f"{duration(seconds)} for a {kind}" for kind, seconds in status["longest_wait"].items() if seconds]:
         print(f"longest wait now: {', '.join(waits)}")
     for problem in status["problems"]:
         print(safe_line(f"problem: {problem['text']}"))
     if status["ok"]:
-        print("no problems found")
+        print("no other problems found" if is_worse else "no problems found")

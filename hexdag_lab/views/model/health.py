@@ -6,7 +6,7 @@ from bisect import bisect_left
 from datetime import UTC, datetime
 from typing import NamedTuple
 
-from hexdag_lab.core.machine.explain.outcome import describe_outcome
+from hexdag_lab.core.machine.explain.outcome import describe_outcome, version_label
 from hexdag_lab.core.machine.queues.sums import day_period, figures_of, periods_of, version_period
 from hexdag_lab.core.machine.queues.table import queue_of
 from hexdag_lab.core.machine.queues.watches import outcome_of, worse_now
@@ -66,7 +66,7 @@ def _version(state: RunState, version: Version) -> HealthVersion:
     outcome = outcome_of(state, version.number)
     return {
         **_row(state, version_period(version.number)),
-        "reason": wording.clean(version.reason, MAX_REASON),
+        "reason": wording.clean(version_label(state, version), MAX_REASON),
         "verdict": outcome.verdict if outcome else "",
         "comparison": outcome.comparison if outcome else "",
     }

@@ -8,10 +8,11 @@ from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.base.wording import counted, shortened
 from hexdag_lab.core.evidence.change_outcome import MIN_BEFORE, MIN_EARLIER, ChangeOutcome, Forecast
 from hexdag_lab.core.machine.queues.watches import outcome_of, revert_target
-from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.core.machine.state import RunState, Version
+from hexdag_lab.core.proposals.proposal import AS_IN, Proposal
 
 from .alert import Alert
+from .title import title_of
 
 MAX_TITLE = 80  #: characters of a change's reason
 TWO_PERIODS = "This compares two periods, whose traffic may differ."
@@ -59,8 +60,14 @@ def revert_advice(state: RunState, outcome: ChangeOutcome) -> list[str]:
     return [f"The lab changes nothing by itself. `{command}` goes back to v{target}."]
 
 
+def version_label(state: RunState, version: Version) -> str:
+    """Return why a version was made. A cell gives all its changes the same reason, so those get their titles."""
+    proposal = state.proposals.get(version.proposal or "") if version.reason.startswith(AS_IN) else None
+    return title_of(state, proposal) if proposal is not None and proposal.follows else version.reason
+
+
 def _title(state: RunState, number: int) -> str:
-    reason = state.versions[number - 1].reason
+    reason = version_label(state, state.versions[number - 1])
     return f'"{safe_line(shortened(reason, MAX_TITLE))}"' if reason else f"v{number}"
 
 

@@ -191,6 +191,7 @@ function Decided({ card, acts, deciding, open }: FormProps) {
         <small class="dim"> in {card.file || card.run_label}</small>
         {card.receipt && <small class="dim"> {card.receipt}</small>}
         {card.alerts.map(({ kind, headline }) => kind === "listening" && <small class="warn"> {headline}</small>)}
+        {card.alerts.map(({ kind, headline }) => kind === "worse" && <b class="bad sides">{headline}</b>)}
         <Sides card={card} />
         <Unjudged card={card} />
         <Answer card={card} deciding={deciding} />
