@@ -26,7 +26,9 @@ from hexdag_lab.runtime.journal.missing_blobs import missing_blobs
 from hexdag_lab.runtime.publish.cases import CaseList
 from hexdag_lab.worker.queues import collection, walker
 from hexdag_lab.worker.queues.case import HeldCase
+from hexdag_lab.worker.reporter.attempt_calls import AttemptCalls
 from tests.queues.walking import ME, PATIENCE
+from tests.runtime.kit import until
 
 
 @hx.node
@@ -170,6 +172,21 @@ def test_ended_cases_are_freed_although_python_does_not_collect(store, monkeypat
             assert sum(type(each) is HeldCase and each.case.key.isdigit() for each in gc.get_objects()) < 15
     finally:
         gc.enable()
+
+
+@pytest.mark.slow
+def test_an_ended_walker_is_freed(store):
+    def attempts():
+        gc.collect()
+        return sum(type(each) is AttemptCalls for each in gc.get_objects())
+
+    with hx.Lab(pool="inline", store=store, owner=ME) as lab:
+        desk, before = lab.queue("desk", hx.Dag.of(solve)), attempts()
+        for number in range(8):
+            desk.add({number: {"amount": number}})
+            desk.wait(PATIENCE)
+            desk.feed.wait(lambda state: not state.queue.walkers, PATIENCE)
+        until(lambda: attempts() - before <= 2)  # their reporting threads end after a moment
 
 
 def table_sizes(dask_scheduler):

@@ -8,12 +8,17 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
+from contextlib import suppress
 from typing import Any
 
 from distributed.diagnostics.plugin import SchedulerPlugin
 
 CLIENT = "hexdag-lab"  #: the name of each lab's client
 TOPIC = re.compile("hexdag-[0-9a-f]{12}")  #: of the reports for one lab
+
+
+def _is_lab(client: str) -> bool:
+    return client.startswith(f"Client-{CLIENT}-")
 
 
 class ShortHistory(SchedulerPlugin):
@@ -24,20 +29,25 @@ class ShortHistory(SchedulerPlugin):
 
     def __init__(self) -> None:
         self._span_id = ""
-        self._broker: Any = None
+        self._scheduler: Any = None
 
     async def start(self, scheduler: Any) -> None:
-        self._broker = getattr(scheduler, "_broker", None)
+        self._scheduler = scheduler
 
     def log_event(self, topic: str, msg: Any) -> None:
         """The lab has been sent this report. Dask would keep hundreds of them, and that of a poll has all tickets."""
-        if self._broker is not None and TOPIC.fullmatch(topic):
-            self._broker.truncate(topic)
+        if not TOPIC.fullmatch(topic):
+            return
+        with suppress(AttributeError):  # these are internals, and both logs have a limit
+            self._scheduler._broker.truncate(topic)
+            for client, stream in self._scheduler.client_comms.items():
+                if _is_lab(client):
+                    stream.recent_message_log.clear()
 
     def update_graph(self, scheduler: Any, *, client: str, tasks: Iterable[Any], **_: Any) -> None:
         """Called before any worker has heard of these tasks, and so of a span that was made for them."""
         spans = scheduler.extensions.get("spans")
-        if spans is None or not client.startswith(f"Client-{CLIENT}-"):
+        if spans is None or not _is_lab(client):
             return
         for group in {scheduler.tasks[key].group for key in tasks}:
             if scheduler.computations:

@@ -22,7 +22,7 @@ from traceback import walk_stack
 from types import FrameType
 from typing import Any, Self
 from urllib.parse import unquote, urlsplit
-from weakref import WeakKeyDictionary
+from weakref import WeakKeyDictionary, ref
 
 from hexdag_lab.core.runs.files import StampKind
 from hexdag_lab.model_calls.recorder import current_steps
@@ -148,7 +148,7 @@ class Accesses:
 
     def _thread(self, _: FrameType, thread: threading.Thread) -> None:
         if not thread.name.startswith(_SHARED_THREADS):
-            _threads[thread] = self
+            _threads[thread] = ref(self)
 
     def _program(self, _: FrameType, executable: Any, arguments: Any, folder: Any, environment: Any) -> None:
         self._hand(os.path.join(folder or "", os.fsdecode(argument)) for argument in arguments)
@@ -187,7 +187,8 @@ _HANDLERS: dict[str, Callable[..., None]] = {
 }
 _current: ContextVar[Accesses | None] = ContextVar("accesses", default=None)
 _active: set[Accesses] = set()
-_threads: WeakKeyDictionary[threading.Thread, Accesses] = WeakKeyDictionary()  # those that attempts have started
+# Those that attempts have started. An attempt refers to its threads, so a strong value would keep both for good.
+_threads: WeakKeyDictionary[threading.Thread, ref[Accesses]] = WeakKeyDictionary()
 
 
 @cache
@@ -242,8 +243,9 @@ def _of_this_thread(caller: FrameType) -> list[Accesses]:
     """The attempts that this thread may be working for."""
     if (found := _current.get()) is not None:
         return [found] if found in _active else []
-    if (starter := _threads.get(threading.current_thread())) in _active:
-        return [starter]
+    starter = _threads.get(threading.current_thread())
+    if starter is not None and (found := starter()) is not None and found in _active:
+        return [found]
     # A thread pool outlives the attempt or the import that has started it, and then works for later attempts.
     running = [accesses for accesses in tuple(_active) if starter or accesses.own_process]
     if current_steps() is not None:  # a job of a node, although our wrapper is on its stack
