@@ -16,9 +16,9 @@ WIDTH = 79  #: columns
 
 #: every command, by task
 TASKS = {
+    "Work with a queue": "add cases rate test health",
+    "Review and decide": "inbox vote answer tell try pull judge trust simulate-votes",
     "Run a graph": "demo new run serve runs attach retry rerun run-stale set-result revert finish",
-    "Work with a queue": "add cases rate health",
-    "Review and decide": "inbox vote answer tell try test pull judge trust simulate-votes",
     "Read what has happened": "steps items conversation calls diff compare code story replay audit",
     "Check and improve a prompt or a notebook": "check improve history experiments submit finish-study "
     "stop-study extend-study stop-experiment discard",
@@ -28,7 +28,7 @@ TASKS = {
     "Look after the store": "du prune gc compact delete export import",
 }
 #: those that everybody needs; with their tasks, they fill a screen of 25 rows
-COMMON = frozenset({"demo", "run", "serve", "inbox", "vote", "steps", "items", "check", "improve"})
+COMMON = frozenset({"add", "cases", "rate", "test", "health", "inbox", "vote", "demo", "new", "run", "serve"})
 OPTIONS = {
     "--store URL": f"the lab's store; default: $HEXDAG_STORE, else {DEFAULT_STORE}",
     "--version": "print the version",
@@ -50,7 +50,7 @@ def overview(commands: Mapping[str, str], *, everything: bool) -> str:
             lines += ["", f"{title}:", *(_row(name, text, indent) for name, text in rows.items())]
     lines += ["", "`hexdag-lab COMMAND --help` explains a command."]
     if not everything:
-        lines.append(f"`hexdag-lab --help --all` lists all {len(commands)}, such as new, runs, pull and history.")
+        lines.append(f"`hexdag-lab --help --all` lists all {len(commands)}, such as up, steps, check and improve.")
     return "\n".join(lines) + "\n"
 
 

@@ -44,6 +44,7 @@ from .question import QuestionHandle
 from .queues.adding import add_cases
 from .queues.cell import CellStatus
 from .queues.rating import rate
+from .queues.refusals import ALWAYS_REFUSED
 from .queues.rules import ship_rules, warn_of_idle_names
 from .queues.sending import send
 from .queues.waits import KnownCases
@@ -378,6 +379,10 @@ class Queue(Run):
                 text += f". {held or 'A failed case holds its group until it is retried or cancelled'}"
             warn_user(safe(text), UserWarning)
         return self.results()
+
+    def __dir__(self) -> list[str]:
+        # Completion leaves these out. They stay callable, because their errors say what to do instead.
+        return [name for name in super().__dir__() if name not in ALWAYS_REFUSED]
 
     def __repr__(self) -> str:
         if self._connection.feed(self.id).deleted:

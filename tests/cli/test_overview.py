@@ -9,11 +9,11 @@ def listed(text):
     return re.findall(r"(?m)^  ([a-z][a-z-]*)  ", text)
 
 
-def test_the_help_leads_with_votes_and_tools_and_has_the_checks_last(shell):
+def test_the_help_leads_with_the_commands_of_a_queue(shell):
     text = shell("--help")
     assert text == shell() == shell("-h")
     assert text.splitlines()[2].startswith("Pull requests for a living pipeline")
-    assert listed(text) == ["demo", "run", "serve", "inbox", "vote", "steps", "items", "check", "improve"]
+    assert listed(text) == ["add", "cases", "rate", "test", "health", "inbox", "vote", "demo", "new", "run", "serve"]
     assert "--help --all" in text
 
 

@@ -28,6 +28,8 @@ INSTEAD = {
     "inputs": _READ_A_CASE,
     "debug": f"call its function yourself: {_READ_A_CASE}",
 }
+#: The others work on a node that is no stage, or on an idle queue.
+ALWAYS_REFUSED = frozenset({"follow", "fork", "improve", "try_out", "compare"})
 
 
 def refuse_in_queue(state: RunState, member: str, node: NodeRef | None = None) -> None:
