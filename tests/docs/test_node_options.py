@@ -9,7 +9,7 @@ from pydantic import BaseModel
 import hexdag_lab as hx
 from hexdag_lab.core.dag import node
 
-PAGE = Path(__file__).parents[2] / "docs" / "nodes.md"
+PAGE = Path(__file__).parents[2] / "docs" / "node-reference.md"
 
 
 class Fit(BaseModel):

@@ -147,3 +147,13 @@ def test_a_change_of_a_stage_that_has_acted_warns_of_no_repeat(lab, book):
     proposal.vote(ME, "approve")
     assert proposal.wait(PATIENCE) == "APPLIED"
     assert not list(repeat_notices(desk.state, desk.events()))
+
+
+def test_completion_hides_what_a_queue_always_refuses(lab, book):
+    desk = open_desk(lab, book)
+    arguments = {"follow": (), "fork": (), "improve": (solve,), "try_out": (solve,), "compare": (1, 1)}
+    run = lab.start(hx.Dag.of(hx.NodeSpec("one", lambda: 1)))
+    assert {name for name in dir(run) if name not in dir(desk) and not name.startswith("_")} == set(arguments)
+    for name, given in arguments.items():
+        with pytest.raises(hx.Refused, match=f"{name} is not available"):
+            getattr(desk, name)(*given)
