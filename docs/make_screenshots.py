@@ -27,7 +27,7 @@ from docs.health_scene import two_weeks
 from hexdag_lab.demo.project import new_notebook
 from hexdag_lab.testing.endpoint import Script, ScriptedEndpoint
 from tests.browser.conftest import CHROMIUM, QUIET, JupyterLab, Serving, starting
-from tests.docs import readme_picture
+from tests.docs import research_picture
 from tests.tools.desk import chat
 
 IMAGES = Path(__file__).parent / "images"
@@ -210,13 +210,13 @@ def dashboard(cell: str) -> Iterator[str]:
 
 
 def shoot_research(browser: Browser) -> None:
-    """The README's picture, while the scout's proposal waits for Dana. The answers are scripted."""
+    """A team at work, while the scout's proposal waits for Dana. The answers are scripted."""
     of_demo = new_notebook().resolve()
     notebook = of_demo.rename(of_demo.with_name("research.ipynb"))
     content = v4.reads(notebook.read_text("utf-8"))
-    content.cells = [v4.new_code_cell(cell) for cell in readme_picture.CELL.strip().rsplit("\n\n", 1)]
+    content.cells = [v4.new_code_cell(cell) for cell in research_picture.CELL.strip().rsplit("\n\n", 1)]
     notebook.write_text(v4.writes(content), "utf-8")
-    with scripted_model(readme_picture.answer), jupyterlab(browser, notebook) as page:
+    with scripted_model(research_picture.answer), jupyterlab(browser, notebook) as page:
         page.get_by_text("it reads all eight answers again").first.wait_for()
         page.get_by_text("would mislead the reader").first.wait_for()
         fit_window_to_cell(page, "header.top")

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from hexdag_lab.testing.endpoint import ScriptedEndpoint, ToolCall
-from tests.docs import readme_picture
+from tests.docs import research_picture
 from tests.docs.test_docs import NOTEBOOK, run
 
 ROOT = Path(__file__).parents[2]
@@ -42,11 +42,15 @@ def printed_by(cells, tmp_path):
     return printed
 
 
-def test_the_first_screen_has_the_promise_one_picture_and_both_commands():
+def test_the_first_screen_has_the_promise_and_the_commands_to_install_run_and_test():
     first_screen = README.partition("\n## ")[0]
-    wanted = ("LLM", "prompt", "Jupyter", "version", "Dask", "vote", "Panel", "\nmake demo ", "\nmake test ")
+    wanted = ("LLM", "prompt", "Jupyter", "version", "Dask", "vote", "Panel")
+    wanted += ("\npip install ", "\nmake demo ", "\nmake test ")
     assert [word for word in wanted if word not in first_screen] == []
-    assert re.findall(r"!\[.*\]\((.*)\)", README) == ["docs/images/research.png"]
+
+
+def test_the_one_picture_shows_the_outcome_of_a_change():
+    assert re.findall(r"!\[.*\]\((.*)\)", README) == ["docs/images/health.png"]
 
 
 @pytest.mark.parametrize("example", [GRAPH, DESK], ids=["graph", "desk"])
@@ -89,13 +93,13 @@ def test_both_examples_run_twice_and_after_a_restart_and_each_refund_is_paid_onc
 @pytest.mark.dask
 def test_in_the_run_of_the_picture_the_voters_disagree_and_the_approved_step_reaches_the_report(tmp_path, monkeypatch):
     cells = [
-        readme_picture.CELL,
+        research_picture.CELL,
         'print(sorted(f"{ballot.voter} {ballot.choice}" for ballot in run.wait_for_inbox()[0].tally.ballots))',
         'run.inbox()[0].vote(lab.owner.id, "approve")',
         'print(run.wait()["report"], len(run.calls.table()))',
         "lab.close()",
     ]
-    with model(readme_picture.answer, monkeypatch) as endpoint:
+    with model(research_picture.answer, monkeypatch) as endpoint:
         printed = printed_by(cells, tmp_path)
     assert "['critic approve', 'treasurer reject']" in printed
     assert f"Heat pumps work.\nThe second figure is doubtful. {len(endpoint.asked)}" in printed

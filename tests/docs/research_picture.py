@@ -1,4 +1,4 @@
-"""The cell behind the README's picture, and a script that stands in for its model."""
+"""The cell behind the picture of a team at work, and a script that stands in for its model."""
 
 CELL = r'''
 from openai import AsyncOpenAI
