@@ -151,9 +151,15 @@ def test_a_change_of_a_stage_that_has_acted_warns_of_no_repeat(lab, book):
 
 def test_completion_hides_what_a_queue_always_refuses(lab, book):
     desk = open_desk(lab, book)
-    arguments = {"follow": (), "fork": (), "improve": (solve,), "try_out": (solve,), "compare": (1, 1)}
+    calls = {
+        "follow": desk.follow,
+        "fork": desk.fork,
+        "improve": lambda: desk.improve("solve", may_change=["solve"]),
+        "try_out": lambda: desk.try_out(solve),
+        "compare": lambda: desk.compare(1, 1),
+    }
     run = lab.start(hx.Dag.of(hx.NodeSpec("one", lambda: 1)))
-    assert {name for name in dir(run) if name not in dir(desk) and not name.startswith("_")} == set(arguments)
-    for name, given in arguments.items():
+    assert {name for name in set(dir(run)) - set(dir(desk)) if not name.startswith("_")} == set(calls)
+    for name, call in calls.items():
         with pytest.raises(hx.Refused, match=f"{name} is not available"):
-            getattr(desk, name)(*given)
+            call()
