@@ -175,20 +175,64 @@ def test_the_restore_of_a_running_labs_backup_repeats_only_what_was_not_marked(b
     with lab_in(".hexdag") as lab:
         desk = open_desk(lab, book, solve)
         assert (desk.status, states(desk)) == ("PAUSED", {"T1": "done", "T2": "asking"})
-    Path("handled.csv").write_text("id,amount\nT2,200\nT3,30\n")  # T4 is overlooked
-    assert "already begun T2" in shell(mark).replace("'", "")
+    Path("handled.csv").write_text("id,paid\nT1,10\nT2,200\nT3,30\n")  # a bank's columns; T4 is overlooked
+    said = shell(mark).replace("'", "")
+    assert "already begun T2" in said
+    assert "another value" not in said
     shell(cancel)
     shell(resume)
     assert paid(book) == []
 
     with lab_in(".hexdag") as lab:
         desk = open_desk(lab, book, solve)
-        desk.add(tickets(T1=10, T2=200, T3=30, T4=40, T5=50))
+        with pytest.warns(UserWarning, match="begun T3 with another value"):
+            desk.add(tickets(T1=10, T2=200, T3=30, T4=40, T5=50))
         desk.wait(PATIENCE)
     after = dict(paid(book))
     assert after.keys() == {"T4:40", "T5:50"}
     assert after["T4:40"] == before["T4:40"]
     shell("hexdag-lab audit desk && hexdag-lab doctor")
+
+
+@needs_tools
+@pytest.mark.skipif(not shutil.which("git"), reason="git")
+@pytest.mark.slow
+@pytest.mark.process
+def test_git_sees_no_file_of_a_backup(book, tmp_path):
+    with lab_in(".hexdag") as lab:
+        open_desk(lab, book, solve)
+    shell(*commands_of("Back up"))
+    assert len(list(tmp_path.glob("backup-*/files.tar"))) == 1
+    assert "backup" not in shell("git init -q . && git status --short --untracked-files=all")
+
+
+@hx.node(each="tickets")
+def show_key(ticket: int) -> str:
+    return os.environ["SHOP_API_KEY"].removeprefix("invented-key-of-")
+
+
+@needs_tools
+@pytest.mark.dask
+@pytest.mark.slow
+@pytest.mark.process
+def test_a_restored_queue_takes_todays_key_while_it_is_paused(book, tmp_path, monkeypatch):
+    put_in_place, _, _, resume = commands_of("Restore")
+    monkeypatch.setenv("SHOP_API_KEY", "invented-key-of-week-one")
+    with hx.Lab(workers=1, owner=ME) as lab:
+        lab.queue("desk", hx.Dag.of(show_key))
+    shell(*commands_of("Back up"))
+    shell(put_in_place, BACKUP=str(*tmp_path.glob("backup-*")))
+
+    monkeypatch.setenv("SHOP_API_KEY", "invented-key-of-week-two")
+    with hx.Lab(workers=1, owner=ME) as lab:
+        desk = lab.queue("desk", hx.Dag.of(show_key))
+        desk.add({"T1": 0})
+        assert (desk.status, desk.inbox()) == ("PAUSED", [])
+    shell(resume)
+
+    monkeypatch.delenv("SHOP_API_KEY")  # as in the service
+    with hx.Lab(workers=1, owner=ME) as lab:
+        assert lab.attach("desk").wait(PATIENCE)["show_key"] == {"T1": "week-two"}
 
 
 @pytest.mark.slow

@@ -149,3 +149,10 @@ def test_cases_as_the_only_input_leave_the_other_inputs_and_the_open_proposal(la
     desk = lab.queue("desk", inputs={"tickets": {"A": 5}})
     assert [request.id for request in desk.wait_for_inbox(PATIENCE)] == [change.id]
     assert lines(book, "refund") == ["refund A 5"]
+
+
+def test_recording_a_begun_case_as_done_flags_nothing_whatever_its_fields(lab, book):
+    desk = poll(lab, book, {"R1": FIRST})
+    assert add(desk, {"id": "R1", "paid": "5.00"}, done=True) == []
+    case = desk.cases["R1"]
+    assert (case.state, case.value, case.is_flagged) == ("done", FIRST, False)

@@ -97,9 +97,9 @@ def add_cases(step: Step, offered: Iterable[NewCase], by: str, *, done: bool = F
         elif known.state == "waiting" and not known.leases:
             if done or known.digest != case.digest:
                 taken.append(case)
-        elif known.digest == case.digest:
+        elif done or known.digest == case.digest:  # a flag says that a value was not handled, and this one was
             continue
-        elif not done and will_start_over(step.state, known):
+        elif will_start_over(step.state, known):
             taken.append(case)
         elif not known.has_changed and not known.is_same_record(case):
             changed.append(key)
