@@ -172,3 +172,18 @@ def test_gc_says_if_a_reader_keeps_old_pages_alive(tmp_path, monkeypatch, capsys
         reader.rollback()
         assert main(["gc", "--store", store]) == 0
         assert (capsys.readouterr().err, markers_in(tmp_path)) == ("", {})
+
+
+def test_the_refusal_to_delete_a_running_queue_says_how_to_end_it():
+    @hx.node(each="tickets")
+    def solve(ticket):
+        return ticket
+
+    with hx.Lab(pool="inline", store="memory://", owner=ME) as lab:
+        lab.queue("desk", hx.Dag.of(solve))
+        with pytest.raises(hx.Refused, match=r"end the queue first: lab.queue\('desk'\).cancel\(\)"):
+            lab.delete("desk")
+        lab.queue("desk").cancel()
+        lab.delete("desk")
+        with pytest.raises(hx.Refused, match="there is no run 'desk'"):
+            lab.open_run("desk")

@@ -119,11 +119,13 @@ class Housekeeping:
         """Why a run with these studies cannot be deleted yet."""
         summaries = await values_of(self._store, [store_schema.summary(id_) for id_ in ids])
         for id_, found in zip(ids, summaries, strict=True):
-            if found is not None and (status := json.loads(found.data)["status"]) not in RESTING:
+            if found is not None and (summary := json.loads(found.data))["status"] not in RESTING:
                 if id_ != (run := parent_of(id_)):
                     text = f"study {id_} is still running, so run {run} is not deleted"
                     return Refused(text, rule="running", fix=f"study.stop() first, or: hexdag-lab stop-study {run}")
-                text = f"run {run} is {status}: only a run that rests can be deleted"
+                text = f"run {run} is {summary['status']}: only a run that rests can be deleted"
+                if "cases" in summary:  # a queue, which no wait brings to rest
+                    return Refused(text, rule="running", fix=f"end the queue first: lab.queue({run!r}).cancel()")
                 return Refused(text, rule="running", fix=f"lab.attach({run!r}), then run.wait() or run.cancel()")
         return None
 
