@@ -23,7 +23,7 @@ from hexdag_lab.core.base.field_types import checked
 from hexdag_lab.core.machine.case_tests.jobs import proposed_state
 from hexdag_lab.core.machine.state import RunState, Version
 from hexdag_lab.core.runs.attempt import Task
-from hexdag_lab.core.runs.attempt_kind import WALKER
+from hexdag_lab.core.runs.attempt_kind import AttemptKind
 from hexdag_lab.core.runs.pinned import FIRST, pin_name, secrets_of, version_key, with_secrets_of
 from hexdag_lab.core.runs.surroundings import RunNotice, Surroundings
 from hexdag_lab.core.studies.terms import parent_of
@@ -188,7 +188,7 @@ class RunSurroundings:
         if self._pool is None or run not in self._queues:
             return
         now = self._latest.get(run)
-        self._last_walker.update((run, task.fence) for task in tasks if task.node == WALKER)
+        self._last_walker.update((run, task.fence) for task in tasks if task.kind is AttemptKind.WALKER)
         given = self._pinned.setdefault(run, {})
         for number in {task.pinned_version for task in tasks}:
             if number in given and given[number] == now:

@@ -25,7 +25,7 @@ from hexdag_lab.core.machine.model_calls.new_samples import sample_notices
 from hexdag_lab.core.machine.queues.closing import running_actions
 from hexdag_lab.core.machine.queues.leases import wanted_workers
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.runs.attempt_kind import WALKER, AttemptKind
+from hexdag_lab.core.runs.attempt_kind import AttemptKind
 from hexdag_lab.core.runs.files import LabLocation
 from hexdag_lab.core.runs.region import Region
 from hexdag_lab.core.runs.surroundings import RunNotice
@@ -584,7 +584,7 @@ class Controller:
             batch.replies.append((item, message))
             return
         if isinstance(message, ms.CallsReported):
-            if self._is_winding_down or message.node == WALKER:
+            if self._is_winding_down or _is_of_walker(message):
                 message = self._with_closing(item.run, message)
             rec = batch.state(item.run).nodes.get(message.node)
             is_map = rec is not None and rec.items.total is not None
@@ -650,7 +650,9 @@ def _is_journaled(item: InboxItem) -> bool:
 
 
 def _is_of_walker(message: object) -> bool:
-    return isinstance(message, ms.CallsReported) and message.node == WALKER
+    if not isinstance(message, ms.CallsReported):
+        return False
+    return AttemptKind.of(message.node, message.fence) is AttemptKind.WALKER
 
 
 def _has_tick(items: list[InboxItem], run: str) -> bool:
