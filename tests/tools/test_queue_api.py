@@ -216,7 +216,7 @@ def test_http_and_notices_have_the_queue_and_its_request(lab, busy):
     shown = state_of(lab, ME)
     assert shown["runs"][0]["cases"] == {"asking": 1, "done": 1, "failed": 1}
     assert [card["step"]["item"] for card in shown["inbox"]] == ["big"]
-    assert [notice.body["type"] for notice in notices(busy.state, busy.state.at)] == ["needed"]
+    assert sorted(notice.body["type"] for notice in notices(busy.state, busy.state.at)) == ["failed", "needed"]
 
 
 def test_an_assistant_sees_counts_and_errors_and_hears_the_outcome_of_its_fix(lab, busy):

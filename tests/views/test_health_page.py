@@ -15,6 +15,7 @@ from tests.queues.outcomes.desks import CRASHES, FINE, WatchedDesk, make_dag
 from tests.queues.test_archive import archive
 from tests.queues.walking import ME
 from tests.runtime.kit import until
+from tests.views.protocol import only_declared_messages
 from tests.views.screens import Screen
 
 
@@ -44,9 +45,10 @@ def open_health(lab):
         until(lambda: screen.parts.get("health"))
         return screen
 
-    yield open_
-    for screen in screens:
-        screen.bench.stop()
+    with only_declared_messages():
+        yield open_
+        for screen in screens:
+            screen.bench.stop()
 
 
 def keys_of(screen, only, **query):
