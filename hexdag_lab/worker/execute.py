@@ -13,13 +13,14 @@ from contextlib import contextmanager, suppress
 from contextvars import copy_context
 from dataclasses import replace
 from functools import partial
+from numbers import Integral
 from typing import Any, NamedTuple
 
 from hexdag_lab.core.base.errors import HexdagError, SchemaError
 from hexdag_lab.core.dag.node import DIGEST, SOURCE, TEXT_PARAMS
 from hexdag_lab.core.dag.wiring import MANY
 from hexdag_lab.core.machine import messages as ms
-from hexdag_lab.core.machine.queues.listing import listing_of
+from hexdag_lab.core.machine.queues.listing import INT_LISTING, LISTING, listing_of
 from hexdag_lab.core.runs.attempt import Input, Task
 from hexdag_lab.core.runs.cases import NewCase
 from hexdag_lab.core.runs.run import Bookmark
@@ -179,8 +180,10 @@ def _run_attempt(
                 files = watch.files()
                 cases: tuple[tuple[NewCase, ...], ...] = ()
                 preview = loaded.preview
+                listing = None
                 if task.is_poll:
                     cases = polled_cases(value, world.keep, task.group, flagged=task.flagged)
+                    listing = _empty_listing(value)
                     value = None  # only its cases are stored, or each poll would keep a copy of all tickets
                     preview = None if preview is None else False
                 made = _original(value, world)
@@ -212,7 +215,7 @@ def _run_attempt(
             used_dry_run=scope.attempt.has_used_dry_run,
             cases=cases,
         )
-        outcome = _finished(task, made.apart(), succeeded, send, world)
+        outcome = _finished(task, made.apart(), succeeded, send, world, listing=listing)
         showing.follow(task.node, send)
         return outcome
     except BaseException as error:  # the user's code may raise anything
@@ -489,12 +492,20 @@ def _original(value: Any, world: WorkerServices) -> Original | UncopiedValue:
     return world.hold(value)
 
 
+def _empty_listing(cases: Mapping[Any, Any]) -> ValueRef:
+    """Return what a poll reports as its result. Only the lab knows the numbers of the cases, and fills them in."""
+    has_int_keys = all(isinstance(key, Integral) for key in cases)
+    return listing_of((), codec=INT_LISTING if has_int_keys else LISTING)
+
+
 def _finished(
     task: Task,
     made: Original | UncopiedValue,
     succeeded: Callable[..., ms.Succeeded],
     send: SendMessage,
     world: WorkerServices,
+    *,
+    listing: ValueRef | None,
 ) -> AttemptOutcome:
     """Reports success. A large result is stored first if it must be durable; otherwise later, or never."""
 
@@ -503,8 +514,8 @@ def _finished(
 
     # A node with side effects must not run again if its worker dies, so save its result before reporting success.
     at_once = task.durable or (task.durable is None and task.effects and world.keep is not None)
-    if task.is_poll:
-        report(listing_of(()))  # only the lab knows the numbers of the cases
+    if listing is not None:
+        report(listing)
     elif made.size <= values.INLINE:
         report(made.kept())
     elif at_once:

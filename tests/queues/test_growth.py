@@ -109,6 +109,17 @@ def double(amount):
     return 2 * amount
 
 
+@pytest.mark.parametrize("listed", [{2: 20, -1: 10}, {"2": 20, "007": 10}])
+def test_a_sources_result_has_its_own_keys(store, listed):
+    @hx.node(name="open_tickets")
+    def source():
+        return listed
+
+    with hx.Lab(pool="inline", store=store, owner=ME) as lab:
+        results = lab.queue("desk", hx.Dag.of(source, double), every=3600).wait(PATIENCE)
+        assert results["open_tickets"] == listed
+
+
 @pytest.mark.parametrize(("limit", "nodes"), [(1000, ["open_tickets", "double"]), (0, ["double"])])
 def test_waiting_for_a_large_queue_reads_no_case_of_its_source(store, monkeypatch, limit, nodes):
     monkeypatch.setattr("hexdag_lab.core.machine.queues.listing.MAX_LISTING", limit)

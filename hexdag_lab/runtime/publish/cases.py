@@ -17,7 +17,7 @@ from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.machine.explain.stage_progress import case_counts, describe_counts
 from hexdag_lab.core.machine.queues.archive import with_only
 from hexdag_lab.core.machine.queues.groups import case_ahead
-from hexdag_lab.core.machine.queues.listing import listed_keys
+from hexdag_lab.core.machine.queues.listing import INT_LISTING, listed_keys
 from hexdag_lab.core.machine.queues.table import graph_of, queue_of
 from hexdag_lab.core.machine.queues.troubles import FLAG_ADVICE, describe_unhandled_messages
 from hexdag_lab.core.machine.state import RunState
@@ -430,14 +430,15 @@ class CaseList(Mapping[str, Case]):
         kept_results = ((case, case._kept_results().get(stage)) for case in self.values())
         return {case.key: case._read(kept) for case, kept in kept_results if kept is not None}
 
-    def listed_in(self, listing: ValueRef) -> dict[str, Any]:
+    def listed_in(self, listing: ValueRef) -> dict[Any, Any]:
         """Return the values of the cases that a poll has listed, by key. Raises `NotFinished` if they were too many.
 
         :meta private:"""
         keys = listed_keys(self._queue, listing)
         if keys is None:
             raise NotFinished(f"{self._queue.terms.source} has listed too many cases to keep; read cases[key].value")
-        return {key: self[key].value for key in keys}
+        key_type = int if listing.codec == INT_LISTING else str
+        return {key_type(key): self[key].value for key in keys}
 
     def to_pandas(self) -> Any:
         """Return a DataFrame by key: state, stage, version, cost, error, flagged, value, and each stage's result.

@@ -16,17 +16,18 @@ from hexdag_lab.core.runs.value import ValueRef
 from .state import QueueState
 
 LISTING = "cases"  #: `ValueRef.codec` of such a result
+INT_LISTING = "cases:int"  #: the same, if the source's keys were all ints, which a reader expects back
 MAX_LISTING = 1000  #: bytes; beyond that, the order is given up, and then all but the count
 
 
-def listing_of(numbers: Sequence[int]) -> ValueRef:
+def listing_of(numbers: Sequence[int], *, codec: str = LISTING) -> ValueRef:
     """Return the result of a poll that has listed the cases with these numbers."""
     data = _pack_ranges(numbers)
     if len(data) > MAX_LISTING:
         data = _pack_ranges(sorted(numbers))
     if len(data) > MAX_LISTING:
         data = _pack([len(numbers)])
-    return ValueRef(LISTING, len(data), sha256(data).hexdigest(), data)
+    return ValueRef(codec, len(data), sha256(data).hexdigest(), data)
 
 
 def _pack_ranges(numbers: Sequence[int]) -> bytes:
@@ -42,7 +43,7 @@ def _pack_ranges(numbers: Sequence[int]) -> bytes:
 
 
 def is_listing(result: ValueRef | None) -> bool:
-    return result is not None and result.codec == LISTING
+    return result is not None and result.codec in (LISTING, INT_LISTING)
 
 
 def has_only_count(result: ValueRef | None) -> bool:

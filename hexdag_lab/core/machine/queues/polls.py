@@ -53,7 +53,7 @@ def take_cases(step: Step, m: ms.Succeeded) -> ms.Succeeded:
         return m
     queue = queue_of(step.state)
     numbers = [queue.row(case.key).number for batch in m.cases for case in batch if case.digest != NO_VALUE]
-    return replace(m, result=step.sign(listing_of(numbers)))
+    return replace(m, result=step.sign(listing_of(numbers, codec=m.result.codec)))
 
 
 def _is_news(queue: QueueState, case: NewCase) -> bool:
