@@ -12,7 +12,15 @@ from hypothesis.stateful import RuleBasedStateMachine, invariant, rule
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.machine.messages import Started
 from hexdag_lab.core.runs.attempt import Input, Task
-from hexdag_lab.runtime.pools.dask.attempts import STUCK_AFTER, TRANSITIONS, Attempts, AttemptState, ImpossibleReport
+from hexdag_lab.core.runs.attempt_kind import WALKER
+from hexdag_lab.runtime.pools.dask.attempts import (
+    MAX_RECURRING,
+    STUCK_AFTER,
+    TRANSITIONS,
+    Attempts,
+    AttemptState,
+    ImpossibleReport,
+)
 from tests.depth import DEEP, either
 
 FIT, REPORT = ("run", "fit", 1), ("run", "report", 1)
@@ -42,6 +50,27 @@ def begins(attempts: Attempts, attempt: Any, worker: str) -> Started:
 
 def state(attempts: Attempts, attempt: Any) -> AttemptState:
     return attempts._records[attempt].state
+
+
+# -- growth
+
+
+@pytest.mark.parametrize(("node", "is_source"), [("inbox", True), (WALKER, False)])
+def test_a_queues_old_attempts_are_forgotten_unless_they_run_or_are_needed(node, is_source):
+    attempts = Attempts()
+    attempts.add("fit", [task("fit")], Future())
+    attempts.release([FIT])
+    for fence in range(1, 3 * MAX_RECURRING):
+        recurring = task(node)._replace(fence=fence, is_source=is_source)
+        attempts.add(f"key-{fence}", [recurring], Future())
+        begins(attempts, recurring.id, "w0")
+        if fence != 1:
+            attempts.succeeded(recurring.id, "w0")
+        if fence != 2:
+            attempts.release([recurring.id])
+    latest = range(2 * MAX_RECURRING, 3 * MAX_RECURRING)
+    assert list(attempts._records) == [FIT, *(("run", node, fence) for fence in (1, 2, *latest))]
+    assert len(attempts._tasks) == len(attempts._records)
 
 
 # -- states

@@ -2,7 +2,8 @@
 
 An attempt has a Dask task of its own, or shares one with others, as a bundle. The future of that task is released when
 none of its attempts is needed any more. Records stay until their run ends: Dask can run an attempt again although
-nobody needs its result, and reports a dead worker by the keys of its tasks.
+nobody needs its result, and reports a dead worker by the keys of its tasks. A queue never ends, so only its latest
+polls and walkers are kept.
 """
 
 from __future__ import annotations
@@ -17,10 +18,12 @@ from typing import Any
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.machine.messages import Started
 from hexdag_lab.core.runs.attempt import AttemptId, Task
+from hexdag_lab.core.runs.attempt_kind import AttemptKind
 from hexdag_lab.ports import ReadCode
 
 STUCK_AFTER = 1.0  #: seconds without a report, after which the waiting attempts of a bundle are submitted separately
 REPEAT_TIMEOUT = 1.0  #: seconds to wait for a result that Dask computes again, before its stored copy is used
+MAX_RECURRING = 100  #: polls and walkers that are kept after their end, for reports that come late
 
 
 class AttemptState(Enum):
@@ -112,6 +115,7 @@ class Attempts:
         self.needed: dict[AttemptId, AttemptRecord] = {}
         self._running: dict[AttemptId, AttemptRecord] = {}
         self._tasks: dict[str, DaskTask] = {}  # by their keys
+        self._recurring: list[str] = []  # the keys of polls and walkers, oldest first
 
     def _record(self, attempt: AttemptId) -> AttemptRecord:
         """The record of an attempt; a new one if it was forgotten, and a worker still runs it."""
@@ -146,6 +150,20 @@ class Attempts:
             record.to(S.SUBMITTED)
             record.dask, record.places, record.kind = dask, allowed, task.code if task.shares else ""
             record.task, record.code = task if dask.bundle else None, None
+        if all(task.is_poll or task.kind is AttemptKind.WALKER for task in tasks):
+            self._recurring.append(key)
+            self._forget_old_recurring()
+
+    def _forget_old_recurring(self) -> None:
+        """Forget ended polls and walkers. No task is chained to them, so Dask never runs them again."""
+        for key in self._recurring[:-MAX_RECURRING]:
+            attempts = self.of_tasks([key])
+            if any(attempt in self.needed or attempt in self._running for attempt in attempts):
+                continue
+            self._recurring.remove(key)
+            self._tasks.pop(key, None)
+            for attempt in attempts:
+                self._records.pop(attempt, None)
 
     def release(self, attempts: Iterable[AttemptId]) -> None:
         """Releases the futures of attempts whose results are no longer needed. Dask may still run them."""
