@@ -1,4 +1,4 @@
-"""`hexdag-lab demo` from start to end: a plan and its votes, cases, a killed worker, a refund, and a tested fix."""
+"""`hexdag-lab demo` from start to end: a plan, cases, a killed worker, a second message, a refund, and a tested fix."""
 
 from __future__ import annotations
 
@@ -74,6 +74,7 @@ def run_demo(options: argparse.Namespace) -> None:
         demo.show_plans()
         call = demo.show_work()
         demo.kill_worker(call, has_own_workers=options.pool == "dask")
+        call = demo.write_again(call)
         # Only now is the address shown, so that no vote starts an action while its worker is killed.
         address = "" if dashboard is None else dashboard.address()
         address = address and f"{address}&page=Run&run={run.id}"
@@ -119,7 +120,7 @@ def _open_queue(lab: Lab, server: ScriptedEndpoint, shop: Shop, run_id: str | No
     for agent in desk.team():
         lab.add_agent(agent)
     inputs = {"model": Endpoint(desk_script.MODEL, server.url), "shop": shop}
-    return lab.queue(name, Dag.of(desk.solve), inputs=inputs, policy=desk.POLICY, budget=BUDGET)
+    return lab.queue(name, Dag.of(desk.solve), inputs=inputs, policy=desk.POLICY, budget=BUDGET, group=desk.GROUP)
 
 
 def _end_queue(run: Queue) -> None:
@@ -170,14 +171,21 @@ class DeskDemo:
 
     def show_work(self) -> ProposalHandle:
         """Follow the agents until only one call is left, and return that."""
-        self.pager.heading("2. Tickets arrive, and each goes through the graph by itself")
-        self.run.add(desk_script.TICKETS)
+        self.pager.heading("2. Tickets arrive. One agent screens each, and another settles it")
+        self.run.add(desk_script.with_customers(desk_script.TICKETS))
         self._follow_cases()
         with self.pager.step() as console:
             for ticket in desk_script.TICKETS:
-                say(console, f"{ticket}  {self._tool_calls_of(ticket) or 'dropped as spam'}")
-        (call,) = (proposal for proposal in self.run.proposals.values() if proposal.kind == "tool_call")
-        return call
+                customer = desk_script.CUSTOMERS[ticket]
+                work = self._tool_calls_of(ticket) or "dropped as spam"
+                say(console, f"{ticket} {customer}  {self._last_speaker_of(ticket)}: {work}")
+        return self._newest_call()
+
+    def _newest_call(self) -> ProposalHandle:
+        return [proposal for proposal in self.run.proposals.values() if proposal.kind == "tool_call"][-1]
+
+    def _last_speaker_of(self, ticket: str) -> str | None:
+        return [call.speaker for call in self.run.calls if call.item == ticket][-1]
 
     def _tool_calls_of(self, ticket: str) -> str:
         texts: list[str] = []
@@ -213,13 +221,24 @@ class DeskDemo:
         pid = [entry.pid for entry in self.shop.entries() if entry.order == order][-1]
         return next((child for child in psutil.Process().children(recursive=True) if child.pid == pid), None)
 
+    def write_again(self, call: ProposalHandle) -> ProposalHandle:
+        """Add a second message of the call's customer, and return the request that shows it."""
+        if call.terminal:
+            return call
+        assert call.step is not None
+        ticket = call.step.item
+        message = {"customer": desk_script.CUSTOMERS[ticket], "text": desk_script.SECOND_MESSAGE}
+        self.run.add({f"{ticket}b": message})
+        self._follow_cases()
+        return self._newest_call()
+
     def _print_replay(self, console: Console, ticket: str) -> None:
         replayed = [step for step in self.run.steps("solve", ticket) if step.replayed]
         if not replayed:
             return
         answers = counted(sum(step.kind == "model" for step in replayed), "answer")
         tools = " and ".join(step.name for step in replayed if step.kind == "tool" and step.state == "done")
-        say(console, f"Another worker starts the agent of {ticket} again, from its first line.")
+        say(console, f"Another worker starts the clerk of {ticket} again, from its first line.")
         say(console, f"The journal replays {answers} of the model, {tools}.")
 
     def _follow_cases(self) -> RunState:
@@ -231,21 +250,28 @@ class DeskDemo:
         """Get the user's vote on the call, and follow its case to the end."""
         state = self.run.state
         record = state.proposals[call.id]
-        with self.pager.step(f"4. A refund above ${desk.REFUND_LIMIT} needs your yes") as console:
-            assert call.step is not None
-            say(console, f'{call.step.item}: "{desk_script.TICKETS[call.step.item]}"')
+        assert call.step is not None
+        ticket = call.step.item
+        customer = desk_script.CUSTOMERS[ticket]
+        title = f"4. A refund above ${desk.REFUND_LIMIT} needs your yes"
+        if call.messages:
+            title += f", and meanwhile {customer} has written again"
+        with self.pager.step(title) as console:
+            if call.messages:
+                say(console, "Its card has what triage found (no spam), the ticket, and the new message.")
             console.print(calls_card(state, [record], min(console.width, terminal.WIDEST_CARD), user.person))
             if call.earlier_run:
                 say(console, "That was an earlier demo, with a shop of its own.")
             user.print_address()
         user.decide(call, str(record.seen), "Pay this refund?")
         self._run_to_end()
+        answer = self.run.result("solve")[ticket]
         with self.pager.step() as console:
-            self._print_replay(console, call.step.item)
+            self._print_replay(console, ticket)
             if call.state is ProposalState.REJECTED:
-                (refund,) = (step for step in self.run.steps("solve", call.step.item) if step.state == "rejected")
-                say(console, f"The model reads: {clean(str(refund.error), MAX_REASON_LENGTH)}")
-            say(console, f"{call.step.item}: {self.run.result('solve')[call.step.item]}")
+                (refund,) = (step for step in self.run.steps("solve", ticket) if step.state == "rejected")
+                say(console, f"The clerk reads: {clean(str(refund.error), MAX_REASON_LENGTH)}")
+            say(console, f'The clerk to {customer}: "{answer}"')
 
     def _run_to_end(self) -> None:
         state = self._follow_cases()
@@ -296,8 +322,8 @@ class DeskDemo:
         with self.pager.step("7. The fix is tested on past tickets, and then voted on") as console:
             say(console, Text(f"- {desk.PROMPT}", "red"))
             say(console, Text(f"+ {new_prompt}", "green"))
-            for line in str(test).splitlines():
-                say(console, line)
+            say(console, f"Fixed: {_list_cases(test.fixed)}. Broken: {_list_cases(test.broken)}.")
+            say(console, f"Whether it helps in general, judging by so few tickets: {test.verdict}.")
             say(console, f"The test was a dry run: the shop has seen {new_writes}.")
             print_ballots(console, desk.TRUST, record.cast())
             if not fix.terminal:
@@ -305,12 +331,13 @@ class DeskDemo:
 
     def show_next_case(self) -> None:
         """Show what the fix means for a ticket like the bad one."""
-        (ticket,) = self.run.add(desk_script.LATER_TICKETS)
+        (ticket,) = self.run.add(desk_script.with_customers(desk_script.LATER_TICKETS))
         self._follow_cases()
         case = self.run.cases[ticket]
+        answer = case.results["solve"]
         with self.pager.step(f"8. The next ticket gets version {case.version}, and no old one runs again") as console:
-            say(console, f'{ticket}: "{case.value}"')
-            say(console, f"{self._tool_calls_of(ticket)}: {case.results['solve']}")
+            say(console, f'{ticket}: "{desk.text_of(case.value)}"')
+            say(console, f'{self._tool_calls_of(ticket)}: "{answer}"')
 
     def _print_ledger(self, console: Console) -> None:
         entries = self.shop.entries()
@@ -329,6 +356,10 @@ def _print_plan(console: Console, plan: Proposal) -> None:
         approving = print_ballots(console, desk.TRUST, plan.cast())
         total = sum(desk.TRUST.values())
         say(console, f"{approving:.1f} of {total:.1f} approve, so this plan runs as version {plan.version}.")
+
+
+def _list_cases(keys: Sequence[str]) -> str:
+    return " and ".join(keys) or "none"
 
 
 def _print_count(console: Console, title: str, records: Sequence[Hashable], noun: str) -> None:

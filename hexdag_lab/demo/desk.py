@@ -1,4 +1,4 @@
-"""The demo's support desk: an agent with marked tools, a catalog of nodes, and the team that improves its graph."""
+"""The demo's support desk: two agents with marked tools, a catalog of nodes, and the team that improves its graph."""
 
 from __future__ import annotations
 
@@ -15,7 +15,8 @@ from hexdag_lab.core.proposals.turn import AgentTurn
 from hexdag_lab.core.votes.ballot import Ballot
 from hexdag_lab.core.votes.policies.weights import Majority, Quorum
 from hexdag_lab.runtime.agents.agent_runner import Context
-from hexdag_lab.worker import tool
+from hexdag_lab.worker import context as run_context
+from hexdag_lab.worker import speaker, tool
 
 from .chat import ask, complete
 from .shop import ORDERS, Shop
@@ -27,6 +28,9 @@ MAX_DAYS = 30  #: for a refund. The first prompt does not say so
 MAX_TURNS = 10
 TRUST = {"reviewer": 0.8, "treasurer": 0.3}
 POLICY = Majority() & Quorum(voters=2)  #: a yes waits until both have voted
+GROUP = "customer"  #: one customer's tickets are handled in turn, and whoever approves a call sees those that wait
+
+Ticket = dict[str, str] | str  #: a customer and a text, or only a text
 
 
 # -- The tools. A marked call acts once, however often its node starts again.
@@ -56,28 +60,34 @@ def tools_for(shop: Shop) -> list[Callable[..., Any]]:
     return [find_order, book_pickup, refund, send_mail]
 
 
-# -- The nodes. `solve` is an ordinary tool loop, with no code for approvals or crashes.
+# -- The nodes. `settle` is an ordinary tool loop, with no code for approvals or crashes.
 
 
 @node(each="tickets")
-async def triage(ticket: str, model: Endpoint) -> bool:
+async def triage(ticket: Ticket, model: Endpoint) -> bool:
     """Say whether a ticket is spam."""
-    return await ask(model, f"Is this spam? Answer yes or no.\n{ticket}") == "yes"
+    with speaker("screener"):
+        return await ask(model, f"Is this spam? Answer yes or no.\n{text_of(ticket)}") == "yes"
 
 
 @node
-def drop_spam(tickets: dict[str, str], triage: dict[str, bool]) -> dict[str, str]:
+def drop_spam(tickets: dict[str, Ticket], triage: dict[str, bool]) -> dict[str, Ticket]:
     """Pass on only the tickets of customers."""
-    return {key: text for key, text in tickets.items() if not triage[key]}
+    return {key: ticket for key, ticket in tickets.items() if not triage[key]}
 
 
 @node(each="tickets")
-async def solve(ticket: str, model: Endpoint, shop: Shop, prompt: str = PROMPT) -> str:
+async def solve(ticket: Ticket, model: Endpoint, shop: Shop, prompt: str = PROMPT) -> str:
     """Let an agent settle one ticket."""
+    with speaker("clerk"):
+        return await settle(ticket, model, shop, prompt)
+
+
+async def settle(ticket: Ticket, model: Endpoint, shop: Shop, prompt: str) -> str:
     tools = {function.__name__: function for function in tools_for(shop)}
     messages: list[dict[str, Any]] = [
         {"role": "system", "content": prompt},
-        {"role": "user", "content": ticket},
+        {"role": "user", "content": text_of(ticket)},
     ]
     for _ in range(MAX_TURNS):
         message = await complete(model, messages, tools.values())
@@ -88,7 +98,23 @@ async def solve(ticket: str, model: Endpoint, shop: Shop, prompt: str = PROMPT) 
             function = call["function"]
             result = tools[function["name"]](**json.loads(function["arguments"]))
             messages.append({"role": "tool", "tool_call_id": call["id"], "content": json.dumps(result)})
+        if any(call["function"]["name"] == "refund" for call in message["tool_calls"]):  # it may have waited for long
+            messages += read_new_messages(ticket)
     raise RuntimeError(f"the ticket is still open after {MAX_TURNS} turns")
+
+
+def read_new_messages(ticket: Ticket) -> list[dict[str, Any]]:
+    """Take what the customer has written since. A message that no case takes starts a case of its own."""
+    if isinstance(ticket, str):
+        return []
+    messages = []
+    while message := run_context().receive(0):
+        messages.append({"role": "user", "content": message["text"]})
+    return messages
+
+
+def text_of(ticket: Ticket) -> str:
+    return ticket if isinstance(ticket, str) else ticket["text"]
 
 
 def no_late_refund(actions: list[Any]) -> bool:

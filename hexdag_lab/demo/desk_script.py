@@ -19,7 +19,14 @@ TICKETS = {
     "T6": "I no longer like the toaster of order C-12. Can I have my money back?",
 }
 LATER_TICKETS = {"T7": "My backpack D-08 has faded since last year. I want my money back."}
+CUSTOMERS = {"T1": "Ann", "T2": "Bob", "T3": "Cal", "T4": "Dee", "T5": "Eve", "T6": "Fay", "T7": "Gus"}
+SECOND_MESSAGE = "To be honest, I dropped it. I hope that does not matter."  #: about T4; a yes and a no are both fair
 _ORDER = re.compile(r"[A-Z]-\d+")
+
+
+def with_customers(texts: dict[str, str]) -> dict[str, dict[str, str]]:
+    """Return tickets as a helpdesk has them."""
+    return {key: {"customer": CUSTOMERS[key], "text": text} for key, text in texts.items()}
 
 
 def answer(prompt: str) -> ToolCall | str:
@@ -32,10 +39,11 @@ def answer(prompt: str) -> ToolCall | str:
         return "The ticket names no order."
     position = lines.index(ticket)
     task = " ".join(lines[:position])
-    return _next_step(task, ticket, [json.loads(line) for line in lines[position + 1 :]])
+    results = [json.loads(line) for line in lines[position + 1 :] if line != SECOND_MESSAGE]
+    return _next_step(task, ticket, results, has_second_message=SECOND_MESSAGE in lines)
 
 
-def _next_step(task: str, ticket: str, results: list[Any]) -> ToolCall | str:
+def _next_step(task: str, ticket: str, results: list[Any], *, has_second_message: bool) -> ToolCall | str:
     order = _ORDER.findall(ticket)[0]
     if not results:
         return ToolCall("find_order", {"order": order})
@@ -51,6 +59,8 @@ def _next_step(task: str, ticket: str, results: list[Any]) -> ToolCall | str:
     else:
         steps.append(ToolCall("refund", {"order": order, "amount": purchase["price"]}))
         news = _describe_refund(" ".join(outcomes), purchase["price"])
+    if has_second_message:
+        news = f"Accidents happen. {news}"
     if "mail" in task:
         steps.append(ToolCall("send_mail", {"order": order, "text": news}))
     steps.append(news)

@@ -13,7 +13,7 @@ import hexdag_lab as hx
 from hexdag_lab.cli.commands.demo import _implied_name
 from hexdag_lab.cli.demo_desk import DeskDemo
 from hexdag_lab.cli.main import parser
-from hexdag_lab.demo import desk_script
+from hexdag_lab.demo import desk, desk_script
 from hexdag_lab.demo.shop import Shop
 from hexdag_lab.testing.endpoint import ScriptedEndpoint
 from tests.cli.conftest import shell, until
@@ -70,6 +70,8 @@ def test_a_worker_dies_and_only_what_was_approved_is_done_and_only_once(shell, o
         (pickup,) = (entry for entry in outside.shop.entries() if entry.action == "pickup")
         until(lambda: has_died(pickup.pid))
         assert REFUND not in writes_of(outside.shop)
+        assert proposal.speaker == "clerk"
+        assert proposal.messages == [{"customer": "Dee", "text": desk_script.SECOND_MESSAGE}]
         proposal.vote(person, choice, "I have read it")
         proposal.wait()
 
@@ -82,17 +84,24 @@ def test_a_worker_dies_and_only_what_was_approved_is_done_and_only_once(shell, o
     requests = [json.dumps(request.body) for request in outside.server.asked[:REQUESTS]]
     assert len(requests) == len(set(requests)) == REQUESTS
     assert ("said no: I have read it" in requests[-1]) == (choice == "reject")
+    assert desk_script.SECOND_MESSAGE in requests[-1]
     for said in (
         "are scripted",
         f"process {pids['pickup']}",
         f"{len(expected) - 1} writes, 0 repeated",
         f"{REQUESTS} requests, 0 repeated",
         "replays 3 answers",
+        "T3 Cal screener: dropped as spam",
+        "agent clerk in solve wants to call refund",
+        desk_script.SECOND_MESSAGE,
     ):
         assert said in text
     with reader(shell) as lab:
         run = lab.open_run("run-1")
-        first, revision, _, fix = run.proposals.values()
+        first, revision, replaced, call, fix = run.proposals.values()
+        assert replaced.other == call.id
+        assert run.cases["T4b"].received_by == "T4"
+        assert {(each.node, each.speaker) for each in run.calls} == {("triage", "screener"), ("solve", "clerk")}
         assert (first.state, revision.state) == (hx.ProposalState.REJECTED, hx.ProposalState.APPLIED)
         assert sorted(ballot.choice for ballot in revision.tally.ballots) == ["approve", "reject"]
         assert list(run.result("solve")) == ["T1", "T2", "T4", "T5", "T6", "T7"]
@@ -120,7 +129,9 @@ def test_with_threads_nothing_is_killed_and_a_second_demo_acts_again(shell, recw
     with reader(shell) as lab:
         assert [step.approved_by for step in lab.open_run("show").actions if step.approved_by] == [("dana",)]
     (command,) = re.findall(r"To read a case: \S+ (.*)", text)
-    assert "espresso machine" in shell(*command.split())
+    conversation = words(shell(*command.split()))
+    assert "espresso machine" in conversation
+    assert desk_script.SECOND_MESSAGE in conversation
     assert "show" in shell(*INLINE, "--run-id", "show", code=2)
     assert "SUCCEEDED" in shell("attach", "show", "--pool", "inline")
     assert "T4" in shell("items", "show", "solve")
@@ -160,7 +171,7 @@ def test_ctrl_c_leaves_nothing_to_decide_and_the_next_demo_is_rejected_on_a_smal
     assert "Traceback" not in first.shown
     assert "no open proposals" in shell("inbox")
     second = shell.on_terminal(*INLINE, "--no-serve", lines=25)
-    read_on(second, QUESTION)
+    assert desk_script.SECOND_MESSAGE in read_on(second, QUESTION)[-1]  # on the page that asks
     second.type("no too dear\n")
     text = words("".join(read_on(second, "More demos")))
     assert "said no: too dear" in text
@@ -174,11 +185,24 @@ def test_ctrl_c_leaves_nothing_to_decide_and_the_next_demo_is_rejected_on_a_smal
 def test_with_serve_and_no_terminal_it_waits_for_a_vote_from_elsewhere(shell):
     demo = shell.start(*INLINE, "--serve")
     assert any("You can vote in the dashboard: http://127.0.0.1:" in line for line in demo.stdout)
-    shell("vote", "run-1/t1", "reject")
+    shell("vote", "run-1/t2", "reject")
     assert any("9 writes, 0 repeated" in line for line in demo.stdout)
     assert any("The dashboard stays open" in line for line in demo.stdout)
     demo.terminate()
     assert demo.wait(100) == 0
+
+
+def test_the_desks_nodes_still_take_tickets_that_are_only_texts(outside):
+    inputs = {
+        "tickets": {key: desk_script.TICKETS[key] for key in ("T1", "T3")},
+        "model": hx.Endpoint(desk_script.MODEL, outside.server.url),
+        "shop": outside.shop,
+    }
+    with hx.Lab(pool="inline", store="memory://") as lab:
+        run = lab.start(hx.Dag.of(desk.triage, desk.drop_spam, desk.solve.spec.but(each="drop_spam")), inputs)
+        run.wait()
+        assert run.result("triage") == {"T1": False, "T3": True}
+        assert run.result("solve") == {"T1": "We have refunded $40."}
 
 
 @pytest.mark.parametrize(
