@@ -382,7 +382,6 @@ def describe() -> str:
     raise AssertionError("nobody calls this")
 
 
-@pytest.mark.slow
 def test_its_nodes_share_the_limit(serve: Serve, tmp_path: Any, pool: str) -> None:
     endpoint = serve("word" * 750)
     with hx.Lab(pool=pool, store=f"sqlite:///{tmp_path}/lab.db") as lab:

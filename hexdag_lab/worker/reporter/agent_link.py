@@ -10,7 +10,7 @@ from dataclasses import replace
 from typing import Any, NamedTuple
 
 from hexdag_lab.core.base.errors import HexdagError
-from hexdag_lab.core.runs.model_calls import CallGrant, CallIntent, CallText
+from hexdag_lab.core.runs.model_calls import CallGrant, CallIntent, CallText, GrantKind
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.model_calls.exchange import wait_async
 from hexdag_lab.model_calls.listener import HeardCall
@@ -26,7 +26,7 @@ class AgentLink(NamedTuple):
     """The link of one agent.
 
     Attributes:
-        ask: Announces a call once. The future gets the `kind` and the `why` of its grant, or an error.
+        ask: Announces a call once. The future gets its grant, only the `kind` and the `why` of that, or an error.
         store: Writes a batch of texts.
         item: In a map, the position or key of the item that the agent runs.
         case: In a queue, the pass of that case. If the money is out, it ends, and the stage starts again later.
@@ -57,7 +57,7 @@ class AgentLink(NamedTuple):
             answer = await wait_async(self.ask(replace(intent, agent=self.agent, item=self.item)))
             if isinstance(answer, Exception):
                 raise answer
-            grant = CallGrant(answer[0], why=answer[-1])
+            grant = _grant_of(answer)
             if grant.kind == "refuse" and self.case is not None:
                 self.case.refusal = grant.why
             if grant.kind != "wait":
@@ -71,3 +71,11 @@ class AgentLink(NamedTuple):
         except (HexdagError, OSError) as error:
             _log.warning("%s: the text of a call could not be stored: %s", self.agent, error)
             return None
+
+
+def _grant_of(answer: CallGrant | tuple[GrantKind, str]) -> CallGrant:
+    """A node gets the grant itself. Other agents ask by a command, whose reply is a pair."""
+    if isinstance(answer, CallGrant):
+        return answer
+    kind, why = answer
+    return CallGrant(kind, why=why)
