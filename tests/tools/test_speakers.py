@@ -16,6 +16,7 @@ from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanE
 import hexdag_lab as hx
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.machine.proposals.signatures import voted_on
+from hexdag_lab.core.proposals.tool_call import caller_in
 from hexdag_lab.core.runs.model_calls import CallReceipt
 from hexdag_lab.model_calls.formats.format import ModelAnswer, PromptPart, ToolUse
 from hexdag_lab.runtime.agents.notices import as_message, notices
@@ -248,6 +249,11 @@ def test_a_request_names_the_agent_whose_model_has_asked_and_a_members_name_deci
         for each in (first, second):
             each.vote(ME, "approve")
         assert result(run) == ["paid", "paid"]
+
+
+@pytest.mark.parametrize("name", ["agent", "Agent"])
+def test_an_agent_that_is_named_agent_is_not_called_so_twice(name):
+    assert caller_in("solve", [name, name]) == "the agent in solve"
 
 
 def test_a_screen_gets_the_result_of_a_tool_after_the_turns_inside_it(lab, endpoint):

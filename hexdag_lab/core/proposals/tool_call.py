@@ -98,6 +98,8 @@ def caller_in(node: str, speakers: Iterable[str]) -> str:
     names = [name for name in dict.fromkeys(speakers) if name]
     if not names:
         return node
+    if len(names) == 1 and names[0].lower() == "agent":  # pydantic-ai names an agent after its variable
+        return f"the agent in {node}"
     return f"{'agent' if len(names) == 1 else 'agents'} {listed(names, most=MAX_SPEAKERS)} in {node}"
 
 
