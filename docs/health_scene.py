@@ -42,7 +42,7 @@ def two_weeks() -> Iterator[hx.Lab]:
     midnight = real_time() // DAY * DAY
     shift = midnight - len(CASES_A_DAY) * DAY - real_time()
     with patch("time.time", lambda: real_time() + shift), hx.Lab(pool="inline", store="memory://", owner="dana") as lab:
-        desk = lab.queue("ap", make_dag(""), tests=[matches_order])
+        desk = lab.queue("payables", make_dag(""), tests=[matches_order])
         for day, count in enumerate(CASES_A_DAY):
             shift = midnight + (day - len(CASES_A_DAY)) * DAY + 9 * HOUR - real_time()
             if reason := CHANGES.get(day):

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import io
 import os
 import re
 import runpy
@@ -19,6 +20,7 @@ from unittest.mock import patch
 
 from IPython.core.interactiveshell import InteractiveShell
 from nbformat import v4
+from PIL import Image
 from playwright.sync_api import Browser, Page, sync_playwright
 
 import hexdag_lab as hx
@@ -147,7 +149,13 @@ def press(page: Page, name: str) -> None:
 def shoot(page: Page, name: str) -> None:
     page.mouse.move(0, 0)
     page.wait_for_timeout(1500)  # for transitions
-    page.screenshot(path=IMAGES / f"{name}.png")
+    save(page.screenshot(), name)
+
+
+def save(png: bytes, name: str) -> None:
+    """Write a picture with 256 colours, which are enough for a screen and make the file much smaller."""
+    picture = Image.open(io.BytesIO(png)).convert("RGB")
+    picture.quantize(method=Image.Quantize.MAXCOVERAGE, kmeans=1).save(IMAGES / f"{name}.png", optimize=True)
 
 
 def draw_difference() -> None:
@@ -235,7 +243,7 @@ def shoot_planner(browser: Browser) -> None:
 def shoot_queue(browser: Browser) -> None:
     """A desk with a refund that waits, and then the test of a new prompt. The answers are scripted."""
     with scripted_model(scene_cells.settle_ticket), dashboard(scene_cells.DESK) as address:
-        page = open_page(browser, f"{address}&page=Run&run=desk", height=790)
+        page = open_page(browser, f"{address}&page=Run&run=desk", height=678)
         page.locator(".item-grid tbody tr").first.wait_for()
         shoot(page, "queue")
         change = run_cell(scene_cells.DESK_FIX)["change"]
@@ -376,13 +384,13 @@ def shoot_lanes(browser: Browser) -> None:
         desk.wait_for_inbox()
         page = open_page(browser, f"{serving.address}?token=t&page=Decide", width=1000)
         page.get_by_role("button", name="Conversation").click()
-        page.get_by_role("figure").screenshot(path=IMAGES / "lanes.png")
+        save(page.get_by_role("figure").screenshot(), "lanes")
 
 
 def shoot_health(browser: Browser) -> None:
     """A desk whose newest change is worse."""
     with two_weeks() as lab, closing(Serving(lab, {"t": "dana"})) as serving:
-        page = open_page(browser, f"{serving.address}?token=t&page=Run", height=600)
+        page = open_page(browser, f"{serving.address}?token=t&page=Run", height=583)
         press(page, "v4 is worse")
         page.get_by_role("table", name="By version").wait_for()
         shoot(page, "health")

@@ -89,7 +89,7 @@ def refund(amount: int) -> str:
 
 @hx.node(each="tickets")
 async def solve(ticket):
-    agent = Agent("openai-chat:gpt-4o", tools=[refund], instructions=RULES)
+    agent = Agent("openai-chat:gpt-4o", name="clerk", tools=[refund], instructions=RULES)
     return (await agent.run(ticket)).output
 
 
@@ -104,7 +104,6 @@ tickets = {
     "T4": "The lamp ($35) came with a crack.",
     "T5": "After five months, the pan ($28) is bent.",
     "T6": "One plate ($9) was in pieces.",
-    "T7": "Has my chair been sent?",
 }
 lab = hx.Lab(pool="inline", store="memory://", owner="dana")
 desk = lab.queue("desk", hx.Dag.of(solve), tests=[no_late_refund], budget=hx.Budget(cost=20, per="day"))
@@ -112,13 +111,13 @@ desk.add(tickets)
 desk.wait()
 desk.rate("T1", "good")
 desk.rate("T2", "bad", note="used for eight months", expect={"refund": None})
-desk.add({"T8": "My sofa ($900) arrived torn."})
+desk.add({"T7": "My sofa ($900) arrived torn."})
 waiting = desk.wait_for_inbox()
 """
 DESK_FIX = """
 RULES = "Refund orders that are broken, but only within 30 days."
-desk = lab.queue("desk", hx.Dag.of(solve), tests=[no_late_refund])
-(change,) = [proposal for proposal in desk.inbox() if not proposal.step]
+edit = hx.Changeset.between(desk.dag, hx.Dag.of(solve))
+change = desk.propose(edit, reason="We have refunded a kettle that was eight months old.")
 fixed = change.test().fixed
 """
 
