@@ -230,6 +230,20 @@ def test_a_change_and_its_revert_cross_polls(lab, book):
     assert lines(book, "mail") == ["mail a dear, paid 1", "mail b hi, paid 2"]
 
 
+def test_a_revert_does_not_bring_back_an_old_poll(lab, book):
+    write(book, "open a 1")
+    desk = open_desk(lab, book, tickets, solve, reply)
+    desk.wait(PATIENCE)
+    change = desk.set_params("reply", {"greeting": "dear"})
+    change.vote(ME, "approve")
+    write(book, "open b 2")
+    desk.poll()
+    desk.wait(PATIENCE)
+    assert desk.revert(1).wait(PATIENCE) == "APPLIED"
+    assert desk.wait(PATIENCE)["tickets"] == {"a": 1, "b": 2}
+    assert desk.revert(1).wait(PATIENCE) == "APPLIED", "the same revert again is no error"
+
+
 @pytest.mark.dask
 @pytest.mark.slow
 def test_an_asking_case_does_not_keep_a_worker_whose_poll_hangs(book):

@@ -159,7 +159,20 @@ def reverted(state: RunState, number: int) -> Changeset:
         for name in touched
         if name in state.nodes
     }
-    return replace(change, handling=FrozenDict(handling)).with_results({**results, **dict.fromkeys(sorted(again))})
+    change = replace(change, handling=FrozenDict(handling)).with_results({**results, **dict.fromkeys(sorted(again))})
+    return _without_old_poll(state, change)
+
+
+def _without_old_poll(state: RunState, change: Changeset) -> Changeset:
+    """A queue's source has a new result with each poll. That belongs to no version, so a revert leaves it alone."""
+    if state.queue is None:
+        return change
+    source = state.queue.terms.source
+    if source in change.nodes or any(down == source for _, down in change.edges):
+        return change
+    results = {name: outcome for name, outcome in change.results.items() if name != source}
+    rest = replace(change, results=FrozenDict(results))
+    return change if rest.empty else rest  # an empty change would be refused
 
 
 def unstored(state: RunState, number: int) -> bool:
