@@ -225,6 +225,11 @@ def test_a_widget_stretches_unless_it_has_a_width(widgets: Any, run: hx.Run) -> 
     assert widgets.Waves(run, width=300).sizing_mode is None
 
 
+def test_a_saved_cell_names_its_widget(widgets: Any, lab: hx.Lab) -> None:
+    shown, _ = widgets.Approvals(lab)._repr_mimebundle_()
+    assert shown["text/plain"] == "<Approvals: run this cell to see the live widget>"
+
+
 def test_a_widget_says_what_it_takes(widgets: Any, lab: hx.Lab, run: hx.Run) -> None:
     with pytest.raises(TypeError, match="Waves shows a Run, not Lab"):
         widgets.Waves(lab)

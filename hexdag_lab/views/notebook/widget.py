@@ -84,6 +84,10 @@ class BenchWidget(anywidget.AnyWidget):
         self.bench.stop()
         super().close()
 
+    def __repr__(self) -> str:
+        # A saved notebook shows this text in the widget's place.
+        return f"<{self.kind or 'Dashboard'}: run this cell to see the live widget>"
+
 
 class WorkbenchWidget(BenchWidget):
     """The pages of a lab, or with `only` one run of it."""
