@@ -1,4 +1,4 @@
-"""Stands in for a language model in the first three tutorials. Every answer is scripted, and nothing is paid."""
+"""Stands in for a language model in the tutorials. Every answer is scripted, and nothing is paid."""
 
 from __future__ import annotations
 
