@@ -375,6 +375,66 @@ def test_a_reader_corrects_a_refund_and_tests_a_fix_in_the_first_tutorial(
     assert pages.errors == []
 
 
+@pytest.mark.timeout(900)
+def test_a_reader_presses_each_button_of_the_month(open_notebook: Any, pages: Pages, tmp_path: Path) -> None:
+    for name in ("made_up_firm.py", "scripted_model.py"):
+        (tmp_path / name).symlink_to(NOTEBOOKS / name)
+    tutorial = json.loads((NOTEBOOKS / "12_a_month.ipynb").read_text())["cells"]
+    cells = ["".join(cell["source"]) for cell in tutorial if cell["cell_type"] == "code"]
+    page = open_notebook(*cells)
+    page.set_default_timeout(240_000)
+    left = iter(enumerate(cells))
+
+    def run_through(words: str) -> Any:
+        """Run the next cells up to the one with these words, and return its output."""
+        for number, code in left:
+            run_cell(page, number)
+            if words in code:
+                return page.locator(".jp-Notebook .jp-Cell").nth(number).locator(".jp-OutputArea")
+        raise AssertionError(f"no further cell has {words}")
+
+    def read(output: Any, text: str) -> None:
+        output.get_by_text(text).locator("visible=true").first.wait_for()  # a card's hidden picture has the same words
+
+    def press(output: Any, name: str) -> None:
+        button = output.get_by_role("button", name=name)
+        button.click()
+        button.wait_for(state="hidden")
+
+    def approve_both(inbox: Any) -> None:
+        inbox.get_by_label("Select all 2 shown").check()
+        press(inbox, "Approve 2 selected")
+
+    card = run_through("get_credit_note")
+    read(card, "we have billed you by mistake")
+    read(card, "The total agrees with PO-4")
+    press(card, "Reject")
+
+    press(run_through("propose_rules"), "Approve")
+    approve_both(run_through("by=approver"))
+    read(run_through("approved_by"), "'amount': 2600} approved by omar")
+    card = run_through("LIMIT = 5000")
+    read(card, "2 past calls of pay would lose their vote")
+    press(card, "Reject")
+
+    card = run_through("cheaper.test")
+    read(card, "all past invoices look alike")
+    press(card, "Approve")
+    health = run_through("widgets.Health")
+    health.get_by_role("button", name="Propose the revert").click()
+    read(health, "Proposed.")
+    inbox = run_through("propose_revert")
+    read(inbox, "the large model has read every invoice")
+    press(inbox, "Approve")
+    read(run_through("lab.trust"), "reviewer 0.67")
+
+    approve_both(run_through("new-office"))
+    read(run_through("firm.payments"), "40 payments for 40 invoices")
+    assert page.locator("[data-mime-type='application/vnd.jupyter.stderr']").all_inner_texts() == []
+    assert pages.foreign() == []
+    assert pages.errors == []
+
+
 def test_a_kernel_restart_in_mid_run(open_notebook: Any, pages: Pages, tmp_path: Path) -> None:
     page = open_notebook(BEFORE, AFTER, WAIT)
     run_cell(page, 0)

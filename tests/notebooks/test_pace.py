@@ -33,7 +33,7 @@ while any(_moves(_lab.feed(_run).state) for _lab in _labs() for _run in _lab.unf
 
 @pytest.fixture
 def kernel(tmp_path):
-    for name in ("data", "made_up.py", "scripted_model.py"):
+    for name in ("data", "made_up.py", "made_up_firm.py", "scripted_model.py"):
         (tmp_path / name).symlink_to(NOTEBOOKS / name)
     made = Kernel(tmp_path)
     yield made
@@ -75,8 +75,8 @@ def test_a_tutorial_says_the_same_to_a_reader_who_takes_her_time(kernel, name):
         [
             ("03_from_a_goal", "reject", "--- write_1\nno result"),
             ("03_from_a_goal", "approve", "--- write_1\nBorealis is the quietest"),
-            ("01_an_agent_with_tools", "approve", "A-17 $40\nB-4 $900\nC-9 $240\nE-5 $180\n"),
-            ("01_an_agent_with_tools", "reject", "A-17 $40\nC-9 $240\nE-5 $180\n"),
+            ("01_an_agent_with_tools", "approve", "B-04 refund $900\n"),
+            ("01_an_agent_with_tools", "reject", "E-05 refund $180\n"),
         ]
     ),
 )
@@ -90,3 +90,36 @@ def test_a_tutorial_goes_on_after_the_reader_has_decided_each_card(kernel, name,
             kernel.run(f"_card = {source.splitlines()[-1]}")
             kernel.run(f"if not _card.terminal: _card.vote('dana', {choice!r})")
     assert expected in printed
+
+
+@pytest.mark.slow
+@pytest.mark.dask
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize(
+    ("choices", "changes", "payments"),
+    first_or_all(
+        [
+            # The payment, the deputy, his payments, the limit, the mini model, its revert, and the last payments.
+            ("approve reject reject approve reject - reject", "REJECTED APPLIED REJECTED", 37),
+            ("reject approve approve reject approve reject approve", "APPLIED REJECTED APPLIED REJECTED", 35),
+        ]
+    ),
+)
+def test_the_month_goes_on_if_the_reader_decides_otherwise_and_asks_for_nothing_else(
+    kernel, choices, changes, payments
+):
+    choices = choices.split()
+    printed = ""
+    *cells, closing = code_cells("12_a_month")
+    for cell in cells:
+        printed += kernel.run("".join(cell["source"])).text
+        _, shown = committed(cell)
+        if any(text.startswith(("<Proposal", "<Approvals")) for text in shown):
+            cards = "desk.inbox()" if "<Approvals" in shown[0] else f"[{cell['source'][-1]}]"
+            kernel.run(f"for _card in {cards}: _card.vote('lena', {choices.pop(0)!r})")
+    assert choices == []
+    assert f"{payments} payments for {payments} invoices" in printed
+    states = kernel.run("print(*(each.state for each in desk.proposals.values() if each.kind != 'tool_call'))")
+    assert states.text.strip() == changes
+    assert kernel.run("print(desk.inbox(), desk.questions)").text == "[] {}\n"
+    kernel.run("".join(closing["source"]))
