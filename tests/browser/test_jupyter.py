@@ -402,6 +402,8 @@ def test_a_reader_presses_each_button_of_the_month(open_notebook: Any, pages: Pa
         button.wait_for(state="hidden")
 
     def approve_both(inbox: Any) -> None:
+        heading = inbox.get_by_text("settle wants to call pay, 2 times")
+        heading.evaluate("heading => heading.scrollIntoView()")  # the box counts only rows that have been on screen
         inbox.get_by_label("Select all 2 shown").check()
         press(inbox, "Approve 2 selected")
 
