@@ -99,6 +99,7 @@ class VoterRecord:
     warned: int = 0
 
     def after(self, *, is_good: bool, said_no: bool) -> VoterRecord:
+        """Return the record with one more ballot."""
         if is_good:
             return replace(self, good=self.good + 1, opposed=self.opposed + said_no)
         return replace(self, bad=self.bad + 1, warned=self.warned + said_no)
@@ -229,6 +230,8 @@ class Point(NamedTuple):
 
 
 class _StandingFields(NamedTuple):
+    """The fields of `Standing` that a program can unpack."""
+
     agent: str
     chance: float
     logit: float
