@@ -18,6 +18,7 @@ from hexdag_lab.core.dag.code.source.text_nodes import is_text
 from hexdag_lab.core.dag.code.syntax import Function, assigned, bound_by, global_names, parsed, tree_bytes
 
 from . import syntax
+from .agents import merge_agent
 from .cells import Position
 from .definitions import check_order, overwritten
 from .history import NodeHistory
@@ -77,6 +78,9 @@ class Helpers:
         for piece in (*future, *filter(todo.__contains__, pieces)):
             if piece not in future or self._is_behind(history.name, piece, is_needed=True):
                 self._write(history, piece)
+        for piece in history.last.code.pieces:
+            if piece.lacks and (file := self._file(history.name, piece)):
+                merge_agent(self._space, history, piece.name, file)
 
     def _is_needed(self, history: NodeHistory, piece: Piece, names: set[str]) -> bool:
         """Return whether the file must get a piece that it lacks, if the code that is written reads some names."""

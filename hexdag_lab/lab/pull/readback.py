@@ -26,6 +26,7 @@ from hexdag_lab.core.dag.code.source.text_nodes import is_text
 from hexdag_lab.core.dag.code.syntax import Function, bound_by, global_names
 from hexdag_lab.core.dag.node import SOURCE
 
+from .agents import changed_statements
 from .cells import Position
 from .functions import functions_in_file, latest_function
 from .helpers import Helpers
@@ -91,6 +92,8 @@ class _NodeCheck:
                     yield f"the text of {name} binds {twice} twice, but {file} can hold only one; {_RENAME}"
         for used in self._names():
             if any(replaced_strings(self._history, used)):  # an agent, of which only the prompt was written
+                continue
+            if changed_statements(self._history, used):  # an agent, which `merge_agent` has compared
                 continue
             if not (self._has_approved(file, used) or self._has_owners(file, used, is_new=new != old)):
                 where = _where(self._after, file, used)

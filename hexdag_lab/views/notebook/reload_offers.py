@@ -60,9 +60,12 @@ def offers(cell: str, names: Mapping[str, Any], states: Mapping[str, RunState]) 
         if not isinstance(value, Node | NodeSpec) and not callable(value):
             continue
         for run, state in sorted(states.items()):
-            if changed := _changed(state, value):
+            if changed := _changed(state.dag, value):
                 text, variable = f"{run}: the code of {', '.join(changed)} has changed", _variable_of(run, names)
-                if state.queue is not None:
+                if state.queue is not None and (number := _earlier_version(state, changed, value)):
+                    # The cell may be as it always was, and a colleague or a revert has changed the queue.
+                    yield f"{run}: this cell has {', '.join(changed)} as in v{number}; the queue runs v{state.version}"
+                elif state.queue is not None:
                     yield f"{text}; the queue stays on v{state.version} until you approve what lab.queue proposes"
                 else:
                     yield f"{text}; {variable}.reload({name}) proposes it, and running nodes finish first"
@@ -74,16 +77,24 @@ def _variable_of(run: str, names: Mapping[str, Any]) -> str:
     return next(held, "run")
 
 
-def _changed(state: RunState, value: Any) -> list[str]:
-    """The nodes of the run whose code the newly defined `value` would replace."""
-    if not _may_be_in(state.dag, value):  # the digest of a mere helper would cover all that it reaches
+def _earlier_version(state: RunState, nodes: list[str], value: Any) -> int:
+    """Return the last version in which some nodes had the code of `value`; 0 if there is none."""
+    for version in reversed(state.versions[:-1]):
+        if all(name in version.dag for name in nodes) and not _changed(version.dag, value):
+            return version.number
+    return 0
+
+
+def _changed(dag: Dag, value: Any) -> list[str]:
+    """The nodes of a graph whose code the newly defined `value` would replace."""
+    if not _may_be_in(dag, value):  # the digest of a mere helper would cover all that it reaches
         return []
     try:
-        new = renewed(state.dag, value)
+        new = renewed(dag, value)
         return [
             name
             for name, spec in new.items()
-            if not same_code(state.dag.nodes[name].code, spec.code) and not same_node(state.dag.nodes[name], spec)
+            if not same_code(dag.nodes[name].code, spec.code) and not same_node(dag.nodes[name], spec)
         ]
     except DagError:  # a function that could be no node
         return []
