@@ -114,6 +114,25 @@ def test_the_cases_with_a_vote_join_the_drawn_ones_but_not_the_verdict(payables)
     assert sum(case.role == "drawn" for case in cases) == 2
 
 
+def test_the_count_is_a_lower_bound_if_a_case_could_not_be_checked(payables):
+    @hx.tool(approve=over(5000))
+    def pay(amount: int) -> str:
+        return "paid"
+
+    @hx.node(each="invoices")
+    def settle(amount):
+        if amount == INVOICES["larger"]:
+            hx.context().question("Is it due?")
+        return {"is_paid": bool(pay(amount)), "answer": "right"}
+
+    payables.open(over(1000))
+    (payables.change,) = payables.lab.queue("ap", hx.Dag.of(settle)).inbox()
+    assert payables.change.test().not_checked == ["larger"]
+    assert (
+        payables.card.alerts[0]["headline"] == "At least 1 past call of pay would lose its vote: amount 4,000 or more."
+    )
+
+
 def test_a_lowered_limit_counts_the_calls_that_gain_a_vote(payables):
     payables.open(over(1000))
     payables.propose(over(100)).test().wait()

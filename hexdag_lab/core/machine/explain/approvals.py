@@ -27,7 +27,7 @@ def approval_alert(state: RunState, proposal: Proposal) -> Alert | None:
     shifted = [] if test is None else test.vote_changes
     if not proposal.touches_approve and not shifted:
         return None
-    lines = [*_describe_shifts(shifted)]
+    lines = [*_describe_shifts(shifted, is_partial=test is not None and bool(test.not_checked))]
     if not lines:
         tools = listed([change.tool for change in proposal.approval_changes], most=MAX_NAMES)
         lines.append(f"This changes which calls of {tools} need a vote.")
@@ -59,13 +59,16 @@ def describe_change(change: ApprovalChange) -> str:
     return f"The proposal changes the approve= of {change.tool}, or what that reads."
 
 
-def _describe_shifts(shifted: Sequence[VotedCall]) -> Iterator[str]:
+def _describe_shifts(shifted: Sequence[VotedCall], *, is_partial: bool) -> Iterator[str]:
     """Yields sentences, tool by tool, on the past calls that would lose or gain a vote, or make `approve=` raise."""
     for shift, tool in dict.fromkeys((call.shift, call.tool) for call in shifted):
         calls = [call for call in shifted if (call.shift, call.tool) == (shift, tool)]
         subject = f"{counted(len(calls), 'past call')} of {tool}"
         sums = describe_sums(calls)
         in_all = f": {sums} in all" if sums else ""
+        if is_partial and shift != "raises":  # the cases that could not be checked may have further ones
+            subject = f"At least {subject}"
+            in_all = f": {sums} or more" if sums else ""
         if shift == "loses":
             yield f"{subject} would lose {'its' if len(calls) == 1 else 'their'} vote{in_all}."
             if overruled := sum(call.was_overruled for call in calls):
