@@ -178,6 +178,7 @@ def test_the_restore_of_a_running_labs_backup_repeats_only_what_was_not_marked(b
     Path("handled.csv").write_text("id,paid\nT1,10\nT2,200\nT3,30\n")  # a bank's columns; T4 is overlooked
     said = shell(mark).replace("'", "")
     assert "already begun T2" in said
+    assert f"or run {cancel.strip()}" in " ".join(said.split())
     assert "another value" not in said
     shell(cancel)
     shell(resume)

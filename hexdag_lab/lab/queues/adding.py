@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 import time
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
@@ -73,4 +74,7 @@ def _warn_of_unfinished(name: str, rows: Iterable[CaseRecord]) -> None:
     # If one was handled by hand, an approval or a `retry()` would handle it again.
     if keys := [row.key for row in rows if row.leases and (row.is_open or row.state == "failed")]:
         text = f"queue {name} has already begun {first_few(keys, MAX_NAMED)}, and done=True does not end such a case"
-        warn_user(f"{text}. To keep it from acting, call cancel(items=[…]), or hexdag-lab cases --cancel", UserWarning)
+        command = shlex.join(["hexdag-lab", "cases", name, "--cancel", *keys[:MAX_NAMED]])
+        if len(keys) > MAX_NAMED:
+            command += ", and then add them again to see the others"
+        warn_user(f"{text}. To keep it from acting, call cancel(items=[…]), or run {command}", UserWarning)
