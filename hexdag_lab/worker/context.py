@@ -396,6 +396,7 @@ class RunContext:
 
         A message is the group's oldest waiting case that has never run. It is done once it is received, and starts
         nothing. While the case waits, its state is "listening". After a restart, it gets the same results again.
+        Call it without `await`, also in an async stage.
 
         Args:
             seconds: How long to wait, from the first call; 0 only looks. Without it, there is no limit.
