@@ -20,11 +20,11 @@ NODE := PATH="$(CURDIR)/$(BIN):$$PATH" node
 export PYTHONDONTWRITEBYTECODE :=
 # See .ci/quick-start.pth. And idle threads of OpenMP and OpenBLAS sleep, or they would spin on another test's core.
 test test-always test-changed test-all: export QUICK_PYTHON_START := 1
-test test-always test-changed test-all test-deep: export OMP_WAIT_POLICY := PASSIVE
+test test-always test-changed test-all test-deep local-llm: export OMP_WAIT_POLICY := PASSIVE
 test test-always test-changed test-all test-deep: export OPENBLAS_THREAD_TIMEOUT := 4
 
 .PHONY: help install demo test lint test-all test-always test-changed test-deep test-training test-model-clients test-frameworks \
-	test-stalled local-llm docs format notebooks pythons bench soak screenshots lock clean node-modules bundles extension-check \
+	test-stalled local-llm local-models docs format notebooks pythons bench soak screenshots lock clean node-modules bundles extension-check \
 	always-tier all-tiers deep-examples deep-slow deep-pythons deep-newest
 
 # A target is listed first if its comment starts with three #, and among the others with two.
@@ -144,9 +144,11 @@ soak: install ## people and agents at work while things break: MINUTES=60 STORE=
 test-stalled: install ## the tests while event loops stall; SEED=… repeats a run
 	$(BIN)/python tests/stalls.py "$(SEED)" $(PYTEST) logical -m "not slow" $(ARGS)
 
-local-llm: install ## agents with a small real model, which it downloads (270 MB)
+local-llm: local-models ## agents and the README's queue with real models; ARGS="-k readme" runs only the queue
+	$(BIN)/python -m pytest $(call DURATIONS) -m local_llm $(call tests-with,mark\.local_llm) $(ARGS)
+
+local-models: install ## only download those two small models (3.7 GB), and write them into .venv
 	@sh .ci/local-llm
-	$(BIN)/python -m pytest -m local_llm
 
 bundles: node-modules ## rebuild the committed front end, after changing its sources or messages
 	$(NODE) extensions/tools/bundles.ts

@@ -34,11 +34,17 @@ def model(script, monkeypatch):
         yield endpoint
 
 
-def printed_by(cells, tmp_path):
+def desk_with_ledger(ledger):
+    """Return the cell of the queue, with a tool that also writes each refund into a file."""
+    pay = f"    with open({str(ledger)!r}, 'a') as ledger:\n        print(order, amount, file=ledger)\n"
+    return DESK.replace('    return f"Refunded', f'{pay}    return f"Refunded')
+
+
+def printed_by(cells, tmp_path, seconds=110):
     """Return what some cells print in a new kernel of one notebook."""
     (tmp_path / "0").mkdir(exist_ok=True)
     (tmp_path / "0/program.py").write_text(NOTEBOOK.format(cells=cells), "utf-8")
-    (printed,) = run(tmp_path, 1, seconds=110)
+    (printed,) = run(tmp_path, 1, seconds=seconds)
     return printed
 
 
@@ -63,8 +69,7 @@ def test_an_example_has_about_fifteen_lines(example):
 @pytest.mark.timeout(240)
 def test_both_examples_run_twice_and_after_a_restart_and_each_refund_is_paid_once(tmp_path, monkeypatch):
     ledger = tmp_path / "ledger"
-    pay = f"    with open({str(ledger)!r}, 'a') as ledger:\n        print(order, amount, file=ledger)\n"
-    desk = DESK.replace('    return f"Refunded', f'{pay}    return f"Refunded')
+    desk = desk_with_ledger(ledger)
     twice = [GRAPH, "waiting = run.wait_for_inbox()", GRAPH, APPROVE_CHANGE]
     twice += [desk, "waiting = desk.wait_for_inbox()", desk, APPROVE_CALLS, desk, APPROVE_CALLS]
     state = "print(len(desk.versions), len(desk.inbox()), 'scout' in desk.agents)"
