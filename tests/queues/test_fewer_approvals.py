@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import sys
+import time
 from pathlib import Path
 
 import pytest
@@ -200,7 +200,7 @@ def test_a_test_says_beside_its_headline_that_it_has_not_run_an_edited_action(pa
 
 def test_those_who_decide_the_calls_hear_of_the_change_once(payables):
     def told():
-        found = notices(payables.desk.state, sys.float_info.max, since=0)
+        found = notices(payables.desk.state, time.time(), since=0)
         return {notice.body["person"]: notice for notice in found if notice.is_among(DECISIONS)}
 
     payables.open(over(1000))
