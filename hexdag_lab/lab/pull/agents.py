@@ -41,7 +41,7 @@ def merge_agent(space: Workspace, history: NodeHistory, agent: str, file: str) -
 
 def changed_statements(history: NodeHistory, agent: str) -> set[str]:
     """Return the statements that some versions of an agent have, and others lack."""
-    versions = [set(found) for state in history.states if (found := _statements_of(state, agent))]
+    versions = [set(statements) for state in history.states if (statements := _statements_of(state, agent))]
     return set.union(*versions) - set.intersection(*versions) if versions else set()
 
 

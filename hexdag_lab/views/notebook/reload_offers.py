@@ -60,7 +60,7 @@ def offers(cell: str, names: Mapping[str, Any], states: Mapping[str, RunState]) 
         if not isinstance(value, Node | NodeSpec) and not callable(value):
             continue
         for run, state in sorted(states.items()):
-            if changed := _changed(state.dag, value):
+            if changed := _find_changed_nodes(state.dag, value):
                 text, variable = f"{run}: the code of {', '.join(changed)} has changed", _variable_of(run, names)
                 if state.queue is not None and (number := _earlier_version(state, changed, value)):
                     # The cell may be as it always was, and a colleague or a revert has changed the queue.
@@ -80,12 +80,12 @@ def _variable_of(run: str, names: Mapping[str, Any]) -> str:
 def _earlier_version(state: RunState, nodes: list[str], value: Any) -> int:
     """Return the last version in which some nodes had the code of `value`; 0 if there is none."""
     for version in reversed(state.versions[:-1]):
-        if all(name in version.dag for name in nodes) and not _changed(version.dag, value):
+        if all(name in version.dag for name in nodes) and not _find_changed_nodes(version.dag, value):
             return version.number
     return 0
 
 
-def _changed(dag: Dag, value: Any) -> list[str]:
+def _find_changed_nodes(dag: Dag, value: Any) -> list[str]:
     """The nodes of a graph whose code the newly defined `value` would replace."""
     if not _may_be_in(dag, value):  # the digest of a mere helper would cover all that it reaches
         return []

@@ -30,7 +30,8 @@ def advice_on_whole_dicts(
         for name, given in arguments.items():
             if type(given) is not dict or given is item.value or item.key not in given:
                 continue
-            if at_error.get(name) is given and _fails_on(error, item.key, given[item.key]):
+            own_value = given[item.key]
+            if at_error.get(name) is given and _fails_on(error, item.key, own_value):
                 names.append(name)
     if not names:
         return ""
