@@ -189,7 +189,7 @@ def test_a_stage_keeps_its_column_if_a_new_one_has_its_name(lab):
     desk = lab.queue("desk", hx.Dag.of(actions))
     desk.add({"T1": 5})
     desk.wait(PATIENCE)
-    assert desk.cases.to_pandas().loc["T1", ["actions", "actions (case)"]].tolist() == [5, ["pay"]]
+    assert desk.cases.to_pandas().loc["T1", ["actions", "actions (case)"]].tolist() == [5, "pay"]
 
 
 def test_requests_that_are_open_side_by_side_wait_once():

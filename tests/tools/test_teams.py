@@ -63,6 +63,12 @@ def cells(provider, monkeypatch, tmp_path, book):
     sys.modules.pop("own_desk", None)
 
 
+def skip_without_libraries(team):
+    pytest.importorskip(team.library)
+    if team is TEAMS["own_package"]:
+        pytest.importorskip("pydantic_settings")
+
+
 def dag_of(cells, team):
     return cells(team.cell, f"dag = hx.Dag.of(hx.NodeSpec('solve', solve, each='tickets', {team.options}))")["dag"]
 
@@ -70,7 +76,7 @@ def dag_of(cells, team):
 @pytest.mark.parametrize("name", TEAMS)
 def test_a_team_serves_a_queue_and_repeats_nothing_after_a_restart(name, cells, provider, book, tmp_path):
     team = TEAMS[name]
-    pytest.importorskip(team.library)
+    skip_without_libraries(team)
     options = {"pool": "inline", "store": f"sqlite:///{tmp_path}/lab.db", "owner": ME}
     with warnings.catch_warnings(record=True, action="always", category=UserWarning) as warned:
         with hx.Lab(**options) as lab:
@@ -105,8 +111,8 @@ def test_the_bank_is_told_where_its_connection_belongs(cells, lab):
 
 @pytest.mark.dask
 def test_a_session_that_a_cell_has_bound_is_named_and_reaches_a_worker_through_setup(cells, book):
-    pytest.importorskip("sqlalchemy")
     team = TEAMS["own_package"]
+    skip_without_libraries(team)
     with hx.Lab(store="memory://", workers=1, owner=ME) as lab:
         with pytest.warns(UserWarning, match="SessionLocal"):  # noqa: PT031
             unbound = lab.queue("unbound", dag_of(cells, team))
