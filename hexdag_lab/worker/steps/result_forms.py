@@ -25,7 +25,6 @@ _MESSAGES = (
     ("mcp", "CallToolResult"),
     ("pydantic_ai", "ToolReturn"),
 )
-_STRUCTURED_FIELDS = ("structured_content", "structuredContent")  # MCP's SDK has renamed it in release 2
 
 
 def _packages_of(value: Any) -> set[str]:
@@ -97,9 +96,10 @@ def add_to_mcp_result(result: Any, text: str) -> Any:
     if result is None:
         return types.CallToolResult(content=[block])
     changes: dict[str, Any] = {"content": [*result.content, block]}
-    for name in _STRUCTURED_FIELDS:  # an agent may read this in place of the content
-        if (structured := getattr(result, name, None)) is not None:
-            changes[name] = _add_to_dict(structured, text) if isinstance(structured, dict) else [structured, text]
+    # MCP's SDK has renamed the field in release 2, and FastMCP warns of the old name.
+    name = "structured_content" if hasattr(result, "structured_content") else "structuredContent"
+    if (structured := getattr(result, name, None)) is not None:  # an agent may read this in place of the content
+        changes[name] = _add_to_dict(structured, text) if isinstance(structured, dict) else [structured, text]
     return _copy_with(result, **changes)
 
 
