@@ -28,7 +28,7 @@ MAX_DAYS = 30  #: for a refund. The first prompt does not say so
 MAX_TURNS = 10
 TRUST = {"reviewer": 0.8, "treasurer": 0.3}
 POLICY = Majority() & Quorum(voters=2)  #: a yes waits until both have voted
-GROUP = "customer"  #: one customer's tickets are handled in turn, and whoever approves a call sees those that wait
+GROUP = "customer"  #: one customer's tickets are handled in turn, and an approver sees those that wait
 
 Ticket = dict[str, str] | str  #: a customer and a text, or only a text
 
