@@ -47,7 +47,13 @@ def results_of(connection: Connection, view: RunView, *, readable: bool = False)
     """Return the results so far. With `readable`, those that are found to be unreadable are left out."""
     found, state = {}, view.state
     for name, rec in sorted(state.nodes.items()):
-        if rec.state is not NodeState.SUCCEEDED or (readable and has_only_count(rec.result)):
+        if rec.state is not NodeState.SUCCEEDED:
+            continue
+        if rec.result is not None and is_listing(rec.result):
+            with suppress(HexdagError):  # only the leader that has polled has the source's own result
+                found[name] = connection.client.reader(view.id)(name, rec.fence, rec.result)
+                continue
+        if readable and has_only_count(rec.result):
             continue
         if rec.result is not None and rec.result.size >= LAZY and _stays(connection, state, name, rec.result):
             read = partial(read_result, connection, view.id, name, rec.fence, rec.result)

@@ -20,7 +20,7 @@ from hexdag_lab.core.base.errors import HexdagError, SchemaError
 from hexdag_lab.core.dag.node import DIGEST, SOURCE, TEXT_PARAMS
 from hexdag_lab.core.dag.wiring import MANY
 from hexdag_lab.core.machine import messages as ms
-from hexdag_lab.core.machine.queues.listing import INT_LISTING, LISTING, listing_of
+from hexdag_lab.core.machine.queues.listing import INT_LISTING, LISTING, MAX_POLLED, listing_of
 from hexdag_lab.core.runs.attempt import Input, Task
 from hexdag_lab.core.runs.cases import NewCase
 from hexdag_lab.core.runs.run import Bookmark
@@ -180,10 +180,11 @@ def _run_attempt(
                 files = watch.files()
                 cases: tuple[tuple[NewCase, ...], ...] = ()
                 preview = loaded.preview
-                listing = None
+                listing = polled = None
                 if task.is_poll:
                     cases = polled_cases(value, world.keep, task.group, flagged=task.flagged)
                     listing = _empty_listing(value)
+                    polled = _encoded_for_leader(value)
                     value = None  # only its cases are stored, or each poll would keep a copy of all tickets
                     preview = None if preview is None else False
                 made = _original(value, world)
@@ -214,6 +215,7 @@ def _run_attempt(
             output=showing.output(),
             used_dry_run=scope.attempt.has_used_dry_run,
             cases=cases,
+            polled=polled,
         )
         outcome = _finished(task, made.apart(), succeeded, send, world, listing=listing)
         showing.follow(task.node, send)
@@ -496,6 +498,15 @@ def _empty_listing(cases: Mapping[Any, Any]) -> ValueRef:
     """Return what a poll reports as its result. Only the lab knows the numbers of the cases, and fills them in."""
     has_int_keys = all(isinstance(key, Integral) for key in cases)
     return listing_of((), codec=INT_LISTING if has_int_keys else LISTING)
+
+
+def _encoded_for_leader(cases: Mapping[Any, Any]) -> ValueRef | None:
+    """Return a poll's result for the leader's memory; None if it is too large, or has a case that cannot be stored."""
+    try:
+        encoded = values.encode(cases)
+    except SchemaError:
+        return None
+    return encoded if encoded.size <= MAX_POLLED else None
 
 
 def _finished(

@@ -6,8 +6,11 @@ import gc
 import math
 import time
 from dataclasses import replace
+from datetime import date
+from importlib import import_module
 from pathlib import Path
 from random import Random
+from uuid import UUID
 
 import pytest
 
@@ -109,15 +112,47 @@ def double(amount):
     return 2 * amount
 
 
-@pytest.mark.parametrize("listed", [{2: 20, -1: 10}, {"2": 20, "007": 10}])
-def test_a_sources_result_has_its_own_keys(store, listed):
+def desk_of(lab, listed):
     @hx.node(name="open_tickets")
     def source():
         return listed
 
+    return lab.queue("desk", hx.Dag.of(source, double), every=3600)
+
+
+@pytest.mark.parametrize("keys", [(2, -1), ("2", "007"), (("T", 2), ("T", 1)), (date(2027, 1, 4), UUID(int=7), 3.0)])
+def test_a_sources_result_has_its_own_keys(store, keys):
+    listed = dict.fromkeys(keys, 10)
     with hx.Lab(pool="inline", store=store, owner=ME) as lab:
-        results = lab.queue("desk", hx.Dag.of(source, double), every=3600).wait(PATIENCE)
-        assert results["open_tickets"] == listed
+        assert repr(desk_of(lab, listed).wait(PATIENCE)["open_tickets"]) == repr(listed)
+
+
+@pytest.mark.parametrize("listed", [{2: 20, -1: 10}, {"2": 20, "007": 10}])
+def test_the_next_leader_builds_a_sources_result_from_its_cases(store, listed):
+    with hx.Lab(pool="inline", store=store, owner=ME) as lab:
+        desk_of(lab, listed).wait(PATIENCE)
+    with hx.Lab(pool="inline", store=store, owner=ME) as lab:
+        assert lab.queue("desk").wait(PATIENCE)["open_tickets"] == listed
+
+
+@pytest.mark.parametrize("options", [{"pool": "inline"}, pytest.param({"workers": 1}, marks=pytest.mark.dask)])
+def test_a_sources_result_has_the_edit_of_a_case_that_is_done(store, monkeypatch, options):
+    monkeypatch.setattr("hexdag_lab.lab.results.MAX_EAGER", 1)
+    with hx.Lab(store=store, owner=ME, **options) as lab:
+        desk = open_desk(lab)
+        viewed = [desk.cases["T1"].value["viewed"]]
+        for _ in range(2):
+            desk.poll()
+            listed = desk.wait(PATIENCE)["tickets"]
+            assert desk.result("tickets") == listed
+            viewed.append(listed["T1"]["viewed"])
+        assert viewed[0] < viewed[1] < viewed[2]
+
+
+def test_a_sources_result_is_whole_if_its_cases_are_too_scattered_to_be_listed(store, monkeypatch):
+    monkeypatch.setattr("hexdag_lab.core.machine.queues.listing.MAX_LISTING", 0)
+    with hx.Lab(pool="inline", store=store, owner=ME) as lab:
+        assert desk_of(lab, {"b": 2, "a": 1}).wait(PATIENCE)["open_tickets"] == {"b": 2, "a": 1}
 
 
 @pytest.mark.parametrize(("limit", "nodes"), [(1000, ["open_tickets", "double"]), (0, ["double"])])
@@ -125,6 +160,7 @@ def test_waiting_for_a_large_queue_reads_no_case_of_its_source(store, monkeypatc
     monkeypatch.setattr("hexdag_lab.core.machine.queues.listing.MAX_LISTING", limit)
     monkeypatch.setattr("hexdag_lab.lab.results.MAX_EAGER", 1)
     monkeypatch.setattr("hexdag_lab.lab.queue.MAX_EAGER", 1)
+    monkeypatch.setattr(import_module("hexdag_lab.worker.execute"), "MAX_POLLED", 0)
     read = []
     monkeypatch.setattr(CaseList, "listed_in", lambda *given: read.append(given))
     with hx.Lab(pool="inline", store=store, owner=ME) as lab:

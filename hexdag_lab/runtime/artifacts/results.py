@@ -13,13 +13,15 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from hexdag_lab.core.base.errors import NotFinished, Refused
-from hexdag_lab.core.machine.messages import ResultKept
+from hexdag_lab.core.machine.messages import ResultKept, Succeeded
+from hexdag_lab.core.machine.queues.listing import is_listing
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.attempt import AttemptId
 from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.ports import Pool, Writing
 from hexdag_lab.runtime.thread import submitted
+from hexdag_lab.serialization import values
 from hexdag_lab.serialization.preview import awaited_for
 
 from .shipping import Shipping
@@ -42,6 +44,7 @@ class Results:
     ) -> None:
         self._pool, self._shipping, self._loop, self._state = pool, shipping, loop, state
         self._ended: Exception | None = None
+        self._polls: dict[str, tuple[int, ValueRef | None]] = {}  # by queue: the fence and result of its latest poll
 
     def reader(self, run: str) -> Callable[[str, int, ValueRef], Any]:
         """A function that reads results of a run. Call it from any thread except that of the event loop."""
@@ -54,9 +57,22 @@ class Results:
                     if (now := kept_by_now(self._state(run), node, fence)) is None:
                         raise
                     kept = now
+            if is_listing(kept) and (polled := self._polled(run, fence)) is not None:
+                return values.decode(polled, polled.inline or b"")
             return self._shipping.read(kept, f"the result of {node}")
 
         return read
+
+    def keep_poll(self, run: str, report: Succeeded) -> None:
+        """Hold what a queue's source has returned until its next poll. The store has only the cases."""
+        self._polls[run] = (report.fence, report.polled)
+
+    def forget_poll(self, run: str) -> None:
+        self._polls.pop(run, None)
+
+    def _polled(self, run: str, fence: int) -> ValueRef | None:
+        latest_fence, polled = self._polls.get(run, (None, None))
+        return polled if latest_fence == fence else None
 
     def _in_pool(self, run: str, node: str, fence: int) -> Any:
         if self._ended is not None:

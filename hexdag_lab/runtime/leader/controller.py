@@ -24,6 +24,7 @@ from hexdag_lab.core.machine.explain.dry_runs import repeat_notices
 from hexdag_lab.core.machine.model_calls.new_samples import sample_notices
 from hexdag_lab.core.machine.queues.closing import running_actions
 from hexdag_lab.core.machine.queues.leases import wanted_workers
+from hexdag_lab.core.machine.queues.listing import is_listing
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.attempt_kind import AttemptKind
 from hexdag_lab.core.runs.files import LabLocation
@@ -387,6 +388,7 @@ class Controller:
                 return deletion
             for id_ in self._runs.delete(run, deletion.refusal()):
                 self._effects.release(id_)
+                self._results.forget_poll(id_)
         await work.clear(run)
         return True
 
@@ -583,6 +585,8 @@ class Controller:
         if isinstance(message, Refused):
             batch.replies.append((item, message))
             return
+        if isinstance(message, ms.Succeeded) and is_listing(message.result):
+            self._results.keep_poll(item.run, message)
         if isinstance(message, ms.CallsReported):
             if self._is_winding_down or _is_of_walker(message):
                 message = self._with_closing(item.run, message)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from dataclasses import replace
 from fractions import Fraction
 from functools import cached_property, partial
@@ -683,6 +684,8 @@ class RunView:
             fix = "run.fork() computes it again" if self.state.finished else "run.wait() computes it again"
             raise NotFinished(f"the result of {name} was only in the memory of workers that are gone; {fix}")
         if is_listing(rec.result):
+            with suppress(NotFinished):  # only the leader that has polled has the source's own result
+                return self._read(name, rec.fence, rec.result)
             return self.cases.listed_in(rec.result)
         return self._read(name, rec.fence, rec.result)
 

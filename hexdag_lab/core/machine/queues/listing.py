@@ -18,6 +18,7 @@ from .state import QueueState
 LISTING = "cases"  #: `ValueRef.codec` of such a result
 INT_LISTING = "cases:int"  #: the same, if the source's keys were all ints, which a reader expects back
 MAX_LISTING = 1000  #: bytes; beyond that, the order is given up, and then all but the count
+MAX_POLLED = 32_000_000  #: bytes of a source's own result that the leader keeps in memory until the next poll
 
 
 def listing_of(numbers: Sequence[int], *, codec: str = LISTING) -> ValueRef:
