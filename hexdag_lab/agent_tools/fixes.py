@@ -49,6 +49,7 @@ FIXES = {
     "inspect": "read the wrong rows of the open half instead, with `experiments`",
     "unanswered": "the command is saved, and counts when the owner continues the run: tell the person you work for",
     **dict.fromkeys(("stranger", "observer", "capability", "agent", "not-invited", "unsigned", "result"), _OWNER),
+    "no-decider": _OWNER,
     **dict.fromkeys(("baseline", "budget-refused", "closed", "damaged", "lease", "no-leader", "no-key"), _OWNER),
 }
 

@@ -331,7 +331,7 @@ class AgentRunner:
         if replaced is not None and replaced.version is not None:  # it was applied while the message waited
             replaced = None
             turn = turn._replace(proposal="", requests=())
-        shown = None if replaced is None else ProposalView(replaced, view.state, turn.agent)
+        shown = None if replaced is None else ProposalView(replaced, view.state, turn.agent, read=reader_of(view))
         context = self.context(view.id, turn.agent, view, shown)
         if view.state.operations and not self.catalog and self._door.stored_catalog is not None:
             # A service or a terminal leads, and the process that had the catalog has ended.
