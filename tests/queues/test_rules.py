@@ -57,13 +57,19 @@ def alert_of(desk, proposal):
     return alert
 
 
+def test_a_card_tells_one_of_two_deciders_from_both(lab, book):
+    desk = open_desk(lab, book, tool_policy=LENA)
+    four_eyes = desk.propose_rules(tool_policy=LENA & OMAR)
+    assert alert_of(desk, four_eyes)["headline"] == "Calls go to lena and omar, instead of lena."
+
+
 def test_a_deputy_decides_the_open_calls_and_is_removed_again(lab, book):
     desk = open_desk(lab, book, tool_policy=LENA)
     call = waiting_call(desk)
     call.vote("omar", "approve")  # only advice, which must not turn into a decision
     holiday = desk.propose_rules(tool_policy=BOTH, reason="holiday")
     assert (holiday.kind, holiday.state) == ("rules", "OPEN")
-    assert alert_of(desk, holiday)["headline"] == "Calls go to lena and omar, instead of lena."
+    assert alert_of(desk, holiday)["headline"] == "Calls go to lena or omar, instead of lena."
     approve(holiday)
     assert (call.state, call.tally.needs, lines(book, "refund")) == ("OPEN", ("lena", "omar"), [])
     approve(call, "omar")

@@ -44,14 +44,17 @@ def rules_alert(state: RunState, proposal: Proposal) -> Alert | None:
 
 
 def _describe_say(state: RunState, change: SayChange) -> str:
-    def names(deciders: tuple[str, ...]) -> str:
+    def names(deciders: tuple[str, ...], *, is_one_enough: bool) -> str:
         agents = {name for name, seat in state.seats.items() if not seat.human}
-        return listed([f"{name} (an agent)" if name in agents else name for name in deciders]) or "nobody"
+        labels = [f"{name} (an agent)" if name in agents else name for name in deciders]
+        return (" or ".join(labels) if is_one_enough else listed(labels)) or "nobody"
 
     subject = change.subject.capitalize()
     if len(change.nodes) < len(state.dag):
         subject += f" of {listed(change.nodes, most=MAX_NODES)}"
-    return f"{subject} go to {names(change.after)}, instead of {names(change.before)}."
+    before = names(change.before, is_one_enough=change.is_one_enough_before)
+    after = names(change.after, is_one_enough=change.is_one_enough_after)
+    return f"{subject} go to {after}, instead of {before}."
 
 
 def _describe_policies(state: RunState, old: QueueRules, new: QueueRules) -> Iterator[str]:

@@ -36,6 +36,8 @@ class SayChange(NamedTuple):
     nodes: tuple[str, ...]
     before: tuple[str, ...]
     after: tuple[str, ...]
+    is_one_enough_before: bool  #: whether each of those members can approve alone
+    is_one_enough_after: bool
 
 
 def say_changes(state: RunState, old: QueueRules, new: QueueRules) -> list[SayChange]:
@@ -46,13 +48,15 @@ def say_changes(state: RunState, old: QueueRules, new: QueueRules) -> list[SayCh
     }
     changes: list[SayChange] = []
     for subject, (old_policy, new_policy) in policies.items():
-        groups: dict[tuple[tuple[str, ...], tuple[str, ...]], list[str]] = {}
+        groups: dict[SayChange, list[str]] = {}
         for node in sorted(state.dag.nodes) if old_policy != new_policy else ():
             before = _awaited_voters(state, old_policy, (node,))
             after = _awaited_voters(state, new_policy, (node,))
             if before != after:
-                groups.setdefault((before, after), []).append(node)
-        changes += [SayChange(subject, tuple(nodes), *deciders) for deciders, nodes in groups.items()]
+                was_enough = _is_one_enough(state, old_policy, node, before)
+                is_enough = _is_one_enough(state, new_policy, node, after)
+                groups.setdefault(SayChange(subject, (), before, after, was_enough, is_enough), []).append(node)
+        changes += [change._replace(nodes=tuple(nodes)) for change, nodes in groups.items()]
     return changes
 
 
@@ -116,6 +120,12 @@ def _electorate(state: RunState, policy: Policy, nodes: tuple[str, ...]) -> Elec
     seats = tuple(state.seats[name] for name in _voters(state))
     earned = trust_now(state).earned(seats) if policy.learns() else Earned()
     return Electorate(seats, EXECUTOR, state.owner, state.at, HIGH_COST, additive=False, touches=nodes, earned=earned)
+
+
+def _is_one_enough(state: RunState, policy: Policy, node: str, voters: tuple[str, ...]) -> bool:
+    electorate = _electorate(state, policy, (node,))
+    single_votes = ({name: Ballot(Choice.APPROVE, voter=name, at=state.at)} for name in voters)
+    return all(policy.evaluate(ballots, electorate, state.at).verdict in _PASSES for ballots in single_votes)
 
 
 def _awaited_voters(state: RunState, policy: Policy, nodes: tuple[str, ...]) -> tuple[str, ...]:
