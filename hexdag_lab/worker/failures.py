@@ -77,9 +77,19 @@ def _with_fix(error: BaseException) -> str:
     text = message_of(error)
     if isinstance(error, PicklingError) and re.search("attribute lookup|not found as|not the same object", text):
         return f"{text}; in a node, pickle cannot find your code by name, so use joblib.Parallel or cloudpickle"
+    if isinstance(error, TypeError) and _has_awaited_receive(error):
+        return f"{text}; call receive() without await, also in an async stage"
     if server := _unreachable_server(error):
         return f"{text} (no answer from {server}; check that address, and that its server runs)"
     return text
+
+
+def _has_awaited_receive(error: TypeError) -> bool:
+    """Python's own message names only the type of the reply, and comes only once that has arrived."""
+    if not re.search("in 'await' expression|can't be awaited", message_of(error)):
+        return False
+    lines = [frame.line or "" for frame in traceback.extract_tb(error.__traceback__)]
+    return any(re.search(r"await .*\.receive\(", line) for line in lines[-1:])
 
 
 def _unreachable_server(error: Any) -> str:

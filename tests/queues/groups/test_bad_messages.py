@@ -6,6 +6,7 @@ import subprocess
 import sys
 import time
 from contextlib import suppress
+from datetime import timedelta
 from pathlib import Path
 
 import pytest
@@ -18,7 +19,7 @@ from hexdag_lab.runtime.leader import archiving
 from hexdag_lab.serialization.values import encode
 from hexdag_lab.worker.process import jobs
 from tests.depth import either
-from tests.queues.groups.desks import add, ask, chat, message, open_desk, text_of, until_state
+from tests.queues.groups.desks import add, ask, ask_async, chat, message, open_desk, text_of, until_state
 from tests.queues.walking import ME, PATIENCE, change_to, lines, mail, states, wait_for_line, write
 from tests.tools.desk import open_gate
 from tests.tools.test_abandoned import CALLERS
@@ -222,6 +223,26 @@ def test_a_caller_that_gives_up_loses_no_message(lab, book, monkeypatch, caller)
     until_state(desk, "A/1", "done")
     assert desk.results()["impatient"] == {"A/1": "PO-7"}
     assert [each.message for each in desk.cases["A/1"].row.receives] == ["A/2"]
+
+
+@pytest.mark.parametrize("options", [{"pool": "inline"}, pytest.param({"workers": 1}, marks=pytest.mark.dask)])
+@pytest.mark.filterwarnings("ignore:.*failed")
+def test_a_stage_that_awaits_its_message_is_told_not_to_and_gets_it_after_the_fix(book, options):
+    @hx.node(each="mails", name="ask")
+    async def awaiting(first, book):
+        ctx = hx.context()
+        mail(book, ctx.item, "which order?")
+        return await ctx.receive(timedelta(days=3))
+
+    with hx.Lab(store="memory://", owner=ME, **options) as lab:
+        desk = open_desk(lab, book, awaiting)
+        add(desk, message("A", 1), message("A", 2, "PO-7"))
+        until_state(desk, "A/1", "failed")
+        assert desk.cases["A/1"].error.endswith("call receive() without await, also in an async stage")
+        change_to(desk, ask_async)
+        desk.retry()
+        until_state(desk, "A/1", "done")
+    assert lines(book, "mail") == ["mail A/1 which order?", "mail A/1 got PO-7"]
 
 
 def test_a_group_goes_on_after_its_earlier_cases_are_archived(lab, book, monkeypatch):
