@@ -17,7 +17,7 @@ import hexdag_lab as hx
 from hexdag_lab.blobs import FileBlobs
 from hexdag_lab.model_calls.outgoing import Outgoing
 from tests.queues.test_past_cases import propose, run_test
-from tests.queues.walking import ME, PATIENCE, settle
+from tests.queues.walking import ME, PATIENCE, change_to, settle
 from tests.tools.senders import ACTING_CALLS, HTTP_LIBRARIES, LIBRARIES, MCP_TOOL, send, serving
 
 
@@ -258,3 +258,25 @@ def test_a_child_process_is_guarded_like_its_case(lab, shop):
 
     assert shop.host in why_not_checked(lab, in_child)
     assert shop.seen == []
+
+
+def booking_stage(suffix="", **options):
+    @hx.tool(**options)
+    def book(ticket) -> dict:
+        return {"id": 7}
+
+    @hx.node(each="tickets")
+    def solve(ticket):
+        return f"{book(ticket + suffix)['id']}"
+
+    return solve
+
+
+def test_a_stand_in_that_only_the_proposal_has_is_to_be_approved_first(lab):
+    stand_in = {"dry_run": lambda ticket: {"id": 0}}
+    desk = desk_with(lab, booking_stage())
+    change_to(desk, booking_stage("?"))  # so neither side can replay the action
+    result = run_test(desk, propose(desk, booking_stage("!", **stand_in)))
+    assert result.tallies["a"].why.endswith("(the running version needs it too, so approve that edit first)")
+    change_to(desk, booking_stage("?", **stand_in))
+    assert not run_test(desk, propose(desk, booking_stage("!", **stand_in))).not_checked

@@ -34,6 +34,7 @@ from .finished import FinishedCase, calls_in, tools_in
 from .grading import GradingContext, grade
 from .stage import HAS_EFFECTS
 
+APPROVE_STAND_IN = "the running version needs it too, so approve that edit first"
 MAX_REASON = 500  #: characters
 MAX_ACTION_BYTES = 30_000  #: of one run, so that every store takes its event
 
@@ -91,7 +92,9 @@ class DryCase:
     def end_stage(self, end: StageEnd) -> None:
         failure = end.failure if end.result is None else end.result.failure
         if failure is not None and self._is_due_to_dry_run(failure):
-            self.playback.give_up(f"{end.stage}: {failure.message}")
+            lacks_stand_in = GIVE_STAND_IN in failure.message and not self._task.proposed_in
+            remark = f" ({APPROVE_STAND_IN})" if lacks_stand_in else ""
+            self.playback.give_up(f"{end.stage}: {failure.message}{remark}")
         if end.result is None:
             self.row = self.row._replace(state="failed", stage=end.stage, failure=failure)
             return
