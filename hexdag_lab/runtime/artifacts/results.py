@@ -57,7 +57,7 @@ class Results:
                     if (now := kept_by_now(self._state(run), node, fence)) is None:
                         raise
                     kept = now
-            if is_listing(kept) and (polled := self._polled(run, fence)) is not None:
+            if is_listing(kept) and (polled := self._result_of_poll(run, fence)) is not None:
                 return values.decode(polled, polled.inline or b"")
             return self._shipping.read(kept, f"the result of {node}")
 
@@ -70,7 +70,7 @@ class Results:
     def forget_poll(self, run: str) -> None:
         self._polls.pop(run, None)
 
-    def _polled(self, run: str, fence: int) -> ValueRef | None:
+    def _result_of_poll(self, run: str, fence: int) -> ValueRef | None:
         latest_fence, polled = self._polls.get(run, (None, None))
         return polled if latest_fence == fence else None
 
