@@ -206,6 +206,8 @@ class TestOtherPools:
     def test_a_foreign_cluster_gets_no_variable_and_each_difference_is_said_once(self, dask, tmp_path, monkeypatch):
         monkeypatch.chdir(tmp_path)
         monkeypatch.setenv("TOKEN", SECRET)
+        # Earlier tests may have imported libraries that set variables, and the warning would name only those.
+        monkeypatch.setattr("hexdag_lab.core.runs.surroundings.MOST_NAMES", 1000)
         for name in ("_PYVIZ_COMMS_INSTALLED", "__DASK_PARENT_PID"):  # as Panel and Dask do for themselves
             monkeypatch.setenv(name, "2")
         with hx.Lab(pool=dask, store="memory://") as lab:
