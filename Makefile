@@ -9,7 +9,7 @@ CORES := $(shell nproc 2>/dev/null || getconf _NPROCESSORS_ONLN)
 PROCESSES := $(shell expr $(CORES) + 1)
 # The cells of a notebook are tests that need each other, so a notebook stays in one process.
 # One cell may run a whole study, beside two other notebooks, so it has longer than a test before it counts as hung.
-NOTEBOOKS = $(BIN)/python -m pytest $(call DURATIONS,-notebooks) -p nbval.plugin --nbval --nbval-current-env --timeout 300 -n $(PROCESSES) --dist loadfile notebooks
+NOTEBOOKS = $(BIN)/python -m pytest $(call DURATIONS,-notebooks) -p nbval.plugin -p tests.notebooks.nbval_kernels --nbval --nbval-current-env --timeout 300 -n $(PROCESSES) --dist loadfile notebooks
 # What may differ from one Python to the next: digests, the identity of code, types, pickles.
 PYTHONS := tests/pythons tests/core/dag/test_code.py tests/core/dag/test_types.py tests/worker/test_ship.py
 # $(call tests-with,PATTERN): the test files in which a line matches. To load all the others takes ten seconds.
