@@ -4,6 +4,7 @@ import sys
 
 import pytest
 
+import hexdag_lab as hx
 from hexdag_lab.lab.pull.cell_edits import cell_edits, executed_cells
 from hexdag_lab.lab.pull.project import Project
 from hexdag_lab.views.notebook.reload_offers import offers
@@ -92,6 +93,47 @@ def test_a_pull_names_an_agent_that_it_cannot_write(lab, file, mine, theirs):
     with pytest.warns(UserWarning, match="booker stays as it is .* differs from v2"):
         desk.pull(file)
     assert file.read_text() == mine
+
+
+OBJECT = """\
+import re
+from types import SimpleNamespace
+
+import hexdag_lab as hx
+
+booker = SimpleNamespace(pattern=re.compile("leak"), prompt="You book.")
+
+
+@hx.node(each="requests")
+def solve(request):
+    return booker.prompt
+"""
+
+
+def desk_with_polite_object(lab, file, proposer):
+    lab.add_agent(hx.HumanAgent("omar"))
+    desk = lab.queue("desk", graph_of(file, OBJECT))
+    polite = graph_of(file, OBJECT.replace("You book.", "Be polite."))
+    change = desk.propose(hx.Changeset.between(desk.dag, polite), by=proposer)
+    if change.state == "OPEN":
+        change.vote(ME, "approve")
+    assert change.wait(PATIENCE) == "APPLIED"
+    file.write_text(OBJECT)
+    return desk
+
+
+@pytest.mark.filterwarnings("error::UserWarning")
+def test_a_pull_names_a_colleagues_object_that_has_no_source(lab, file):
+    desk = desk_with_polite_object(lab, file, "omar")
+    with pytest.warns(UserWarning, match="omar has changed booker in v2, but the run has no source for it"):
+        assert not desk.pull(file)
+    assert desk.revert(to=1).wait(PATIENCE) == "APPLIED"
+    assert not desk.pull(file)
+
+
+@pytest.mark.filterwarnings("error::UserWarning")
+def test_a_pull_does_not_warn_of_the_owners_own_object(lab, file):
+    assert not desk_with_polite_object(lab, file, ME).pull(file)
 
 
 def test_an_unchanged_cell_is_not_told_that_its_code_has_changed(lab, file):
