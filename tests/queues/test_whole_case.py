@@ -1,6 +1,7 @@
 """Whoever votes on a call reads what the earlier stages of its case came to, and the asking agent's last words."""
 
 import json
+from contextlib import suppress
 from dataclasses import dataclass
 from decimal import Decimal
 
@@ -10,7 +11,7 @@ from rich.console import Console
 import hexdag_lab as hx
 from hexdag_lab.runtime.publish.run_view import reader_of
 from hexdag_lab.testing.endpoint import ScriptedEndpoint
-from hexdag_lab.views.model.decision import barred
+from hexdag_lab.views.model.decision import barred, decision
 from hexdag_lab.views.render.terminal_calls import calls_card
 from hexdag_lab.views.screens import _card_pictures
 from hexdag_lab.views.web.api import state_of
@@ -117,6 +118,71 @@ def test_the_last_words_are_the_askers_or_else_the_latest(lab, said, last):
     (card,) = state_of(lab, ME)["inbox"]
     (words,) = card["calls"]["rows"][0]["so_far"]
     assert (words["name"], words["text"]) == last
+
+
+@hx.tool
+def book(contractor, api_key=""):
+    if contractor == "nobody":
+        raise LookupError(contractor)
+    return "booked"
+
+
+def desk_that_books(lab, contractors, **options):
+    @hx.node(each="mails", **options)
+    def arrange(mail):
+        for contractor in contractors:
+            with suppress(LookupError):
+                book(contractor, api_key="abcdefghijklmnop")
+        return pay(40)
+
+    desk = lab.queue("ap", hx.Dag.of(arrange))
+    desk.add({"A": "a leak"})
+    until_state(desk, "A", "asking")
+    return desk
+
+
+def test_each_form_of_a_card_has_the_actions_that_its_case_has_taken(lab):
+    call = request_of(desk_that_books(lab, ["nobody", "Pipes"]), "A")
+    (card,) = state_of(lab, ME)["inbox"]
+    (line,) = card["calls"]["rows"][0]["so_far"]
+    failed, booked = line["text"].split(" · ")
+    assert failed.startswith("book(contractor='nobody'")
+    assert failed.endswith(") [raised]")
+    assert booked.startswith("book(contractor='Pipes'")
+    for text in forms_of(lab, call):
+        assert "done so far" in text
+        assert "Pipes" in text
+        assert "abcdefghijklmnop" not in text
+
+
+def test_a_card_counts_the_actions_before_the_latest_ten(lab):
+    desk_that_books(lab, range(12))
+    (card,) = state_of(lab, ME)["inbox"]
+    (line,) = card["calls"]["rows"][0]["so_far"]
+    assert line["text"].startswith("2 earlier actions · book(contractor=2,")
+
+
+def test_a_private_stage_hides_the_arguments_of_its_actions(lab):
+    call = request_of(desk_that_books(lab, ["Pipes"], preview=False), "A")
+    assert not any("Pipes" in text for text in forms_of(lab, call))
+    assert "book(…)" in call.to_markdown()
+
+
+@pytest.mark.parametrize(
+    ("options", "names"),
+    [
+        ({"tool_policy": hx.EarnedTrust()}, ME),
+        ({"tool_policy": hx.Unanimous() & hx.HumanApproval()}, f"{ME}, stamp"),
+    ],
+)
+def test_an_applied_call_names_an_agent_only_if_its_yes_was_needed(lab, url, options, names):
+    lab.add_agent(hx.Agent("stamp", vote=lambda context: "approve"))
+    call = asking(lab, url, **options)
+    lab.open_run("ap").feed.wait(lambda state: state.proposals[call.id].ballots, 60)
+    call.vote(ME, "approve")
+    assert call.wait(60) == "APPLIED"
+    state = call.run_state
+    assert decision(state, state.proposals[call.id], state.at)["decided_by"] == names
 
 
 def test_a_private_stage_hides_its_result_and_the_words_below_it(lab, url):

@@ -1,4 +1,4 @@
-"""What has led to a call, for its voters: the results of its case's earlier stages, and an agent's last words."""
+"""What has led to a call, for its voters: its case's earlier results and actions, and an agent's last words."""
 
 from __future__ import annotations
 
@@ -7,27 +7,30 @@ from typing import Any
 
 from hexdag_lab.core.base.safe_text import safe, safe_line
 from hexdag_lab.core.base.secrets import masked_text
-from hexdag_lab.core.base.wording import cut_with_count, shortened
+from hexdag_lab.core.base.wording import counted, cut_with_count, shortened
 from hexdag_lab.core.machine.explain.outline import CaseLine
 from hexdag_lab.core.machine.queues.table import is_stage
 from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.core.runs.steps import call_text
 
 from .call_context import is_private_stage, model_calls_before, why_call_is_private
 from .item_cells import leaves, shown_text
-from .run_view import RunView, calls_for_reader
+from .run_view import RunView, calls_for_reader, step_reader
 from .shown_cases import shown_results
+from .step_list import RecordedStep
 
 MAX_FIELDS = 20  #: of one result
+MAX_ACTIONS = 10  #: the latest of a case
 MAX_FIELD, MAX_WORDS, MAX_NAME = 500, 2000, 60  #: characters
 MAX_SILENT_CALLS = 10  #: that are read in search of words; each may have a long prompt
 
 
 def case_so_far(view: RunView, proposal: Proposal) -> list[CaseLine]:
-    """Return a line for each earlier stage, and one with the last words. Only a call that waits has any."""
+    """Return the lines of the earlier stages, the actions and the last words. Only a call that waits has any."""
     call = proposal.call
     if call is None or proposal.terminal or not call.arguments:
         return []
-    return [*earlier_stages(view, proposal), *_last_words(view, proposal)]
+    return [*earlier_stages(view, proposal), *_earlier_actions(view, proposal), *_last_words(view, proposal)]
 
 
 def earlier_stages(view: RunView, proposal: Proposal) -> list[CaseLine]:
@@ -58,6 +61,29 @@ def _fields_text(result: Any) -> str:
     if len(fields) > MAX_FIELDS:
         fields[-1] = "and more fields"
     return safe(" · ".join(fields))
+
+
+def _earlier_actions(view: RunView, proposal: Proposal) -> list[CaseLine]:
+    """Return one line with what a call's case has done already, which a no cannot take back."""
+    call = proposal.call
+    assert call is not None
+    if call.done_before:  # its card has a warning that lists them
+        return []
+    if not is_stage(view.state, call.node) or call.item not in view.cases:
+        return []
+    case = view.cases[call.item]
+    actions = step_reader(view).actions(case.row.steps)
+    if not actions:
+        return []
+    texts = [_action_text(action, is_private=is_private_stage(case, action.node)) for action in actions[-MAX_ACTIONS:]]
+    if len(actions) > MAX_ACTIONS:
+        texts.insert(0, counted(len(actions) - MAX_ACTIONS, "earlier action"))
+    return [CaseLine(kind="actions", name="done so far", text=" · ".join(texts))]
+
+
+def _action_text(action: RecordedStep, *, is_private: bool) -> str:
+    title = call_text(action.name, "") if is_private else action.title
+    return title if action.state == "done" else f"{title} [{action.state}]"
 
 
 def _last_words(view: RunView, proposal: Proposal) -> list[CaseLine]:

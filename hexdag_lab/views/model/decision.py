@@ -16,13 +16,12 @@ from hexdag_lab.core.dag.code.source.text_nodes import own_params
 from hexdag_lab.core.machine.explain.case_report import changes_queue
 from hexdag_lab.core.machine.explain.conversation import rivals
 from hexdag_lab.core.machine.explain.dry_runs import marked
-from hexdag_lab.core.machine.explain.influence import may_decide
+from hexdag_lab.core.machine.explain.influence import deciders_without_advisers, may_decide
 from hexdag_lab.core.machine.explain.needed import as_seen_by, needed_for
 from hexdag_lab.core.machine.explain.outline import CardOutline
 from hexdag_lab.core.machine.explain.standing import MOST_RIVALS
 from hexdag_lab.core.machine.explain.title import title_of
 from hexdag_lab.core.machine.model_calls.expected import calls_text, expected_calls, money_left
-from hexdag_lab.core.machine.proposals.apply_proposal import deciders
 from hexdag_lab.core.machine.proposals.electorate import may_vote
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.studies.opening import taken_over, terms_of
@@ -95,7 +94,7 @@ def decision(
         "has_voted": any(ballot.voter == viewer for ballot in votes.ballots),
         "needs": tuple(as_seen_by(needed.names, viewer)),
         "decided_at": proposal.decided_at,
-        "decided_by": wording.clean(deciders(proposal), 40),
+        "decided_by": wording.clean(deciders_without_advisers(state, proposal), 40),
         "version": proposal.version,
         "runs": sorted(proposal.effect.verbs()) if open_ and proposal.effect else [],
         "tried": proposal.id in state.trials,

@@ -1839,12 +1839,12 @@ export interface CallMessage {
   why_hidden: string;
 }
 /**
- * The "result" of the earlier stage `name`, or the last "words" of that agent. Its `text` is untrusted.
+ * The "result" of the earlier stage `name`, the last "words" of that agent, or the case's "actions" so far.
  *
- * The state has neither, so each medium gets them from `runtime/publish/case_so_far.py`.
+ * Its `text` is untrusted. Each medium gets these lines from `runtime/publish/case_so_far.py`, which reads values.
  */
 export interface CaseLine {
-  kind: "result" | "words";
+  kind: "result" | "actions" | "words";
   name: string;
   text: string;
 }

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from itertools import product
 from typing import Literal
 
+from hexdag_lab.core.machine.proposals.apply_proposal import deciders
 from hexdag_lab.core.machine.proposals.electorate import may_vote
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
@@ -60,3 +61,20 @@ def influence_of(state: RunState, proposal: Proposal, voter: str) -> Influence:
         if verdict(choices | {voter: Choice.APPROVE}, at) is not verdict(choices | {voter: Choice.REJECT}, at):
             return "counts"
     return "advice"
+
+
+def deciders_without_advisers(state: RunState, proposal: Proposal) -> str:
+    """Return the names after "applied by". They are only people if no objection of the agents would have stopped it."""
+    everyone = deciders(proposal)
+    electorate = proposal.electorate
+    if proposal.state is not ProposalState.APPLIED or electorate is None:
+        return everyone
+    approvers = [ballot.voter for ballot in proposal.ballots if ballot.choice is Choice.APPROVE]
+    people = [ballot.voter for ballot in proposal.ballots_of_people if ballot.choice is Choice.APPROVE]
+    agents = set(approvers).difference(people)
+    if not people or not agents or everyone != ", ".join(approvers):
+        return everyone
+    at = proposal.decided_at or state.at
+    objections = {name: Ballot(Choice.REJECT, voter=name, at=at) for name in agents}
+    opinion = opinion_of(state.policy_for(proposal), proposal.cast() | objections, electorate, at)
+    return ", ".join(people) if opinion.verdict is Verdict.YES else everyone

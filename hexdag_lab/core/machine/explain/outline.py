@@ -44,17 +44,19 @@ ALERTS: tuple[Callable[[RunState, Proposal], Alert | None], ...] = (
 
 
 class CaseLine(TypedDict):
-    """The "result" of the earlier stage `name`, or the last "words" of that agent. Its `text` is untrusted.
+    """The "result" of the earlier stage `name`, the last "words" of that agent, or the case's "actions" so far.
 
-    The state has neither, so each medium gets them from `runtime/publish/case_so_far.py`."""
+    Its `text` is untrusted. Each medium gets these lines from `runtime/publish/case_so_far.py`, which reads values."""
 
-    kind: Literal["result", "words"]
+    kind: Literal["result", "actions", "words"]
     name: str
     text: str
 
 
 def case_label(line: CaseLine) -> str:
-    """Return "match came to" or "reviewer said"."""
+    """Return "match came to", "done so far" or "reviewer said"."""
+    if line["kind"] == "actions":
+        return line["name"]
     return f"{line['name']} {'said' if line['kind'] == 'words' else 'came to'}"
 
 
