@@ -131,7 +131,9 @@ class AppliedSettings:
         return _is_loading(module) or (module in self._files and module not in sys.modules)
 
     def _set(self, module: ModuleType, setting: AssignedSetting) -> None:
-        if not _assign(module, setting, self._scope):
+        with self.undone.ignoring():
+            is_assigned = _assign(module, setting, self._scope)
+        if not is_assigned:
             self._warn(setting)
 
     def _warn(self, setting: AssignedSetting) -> None:

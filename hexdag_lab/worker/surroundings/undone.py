@@ -6,6 +6,7 @@ A worker undoes the setting between runs, but not the node's note that it has ma
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from functools import partial
 from typing import Any
 
@@ -41,6 +42,16 @@ class UndoneSettings:
         read = watch_call(value_at(place), place.package) if setting.is_setter else partial(_content_at, place)
         self._values[place] = read()
         self._readers[place] = read
+
+    @contextmanager
+    def ignoring(self) -> Iterator[None]:
+        """Take no change in this block for a node's. The worker copies the program's own settings in it."""
+        before = {place: read() for place, read in list(self._readers.items())}
+        yield
+        for place, read in list(self._readers.items()):
+            value = read()
+            if not _is_same(value, before.get(place, value)):
+                self._values[place] = value
 
     def warning_first(self, task: Task, send: SendMessage) -> SendMessage:
         """Return a `send` that warns before the end of an attempt, after which nobody would listen."""
