@@ -112,6 +112,11 @@ class _ClientFinder:
     def _near_modules(self) -> set[int]:
         return {id_ for names in _own_namespaces() if names.get("__name__") != "__main__" for id_ in _ids_near(names)}
 
+    @cached_property
+    def _in_modules(self) -> set[int]:
+        """Stored digests have these values by their content."""
+        return _ids_in_modules()
+
     def find(self, value: Any, reading: Reading) -> FoundObjects:
         """How a worker can rebuild `value`, or why it cannot; None if the value is simply pickled."""
         client = self._find_client(value, reading)
@@ -123,7 +128,7 @@ class _ClientFinder:
             return None
         if id(value) not in self._others:
             self._others[id(value)] = value, None  # its parts may lead back to it
-            if self._needs_rebuilding(value, reading) and not _is_in_module(value):
+            if self._needs_rebuilding(value, reading) and id(value) not in self._in_modules:
                 self._others[id(value)] = value, self._as_other(value, ())
         return self._others[id(value)][1]
 
@@ -304,16 +309,26 @@ def _imported(place: _Place, client: Any) -> ClientRecipe:
 
 def _ids_near(names: dict[str, Any]) -> set[int]:
     """Return the ids of some globals, and of the items of those that are containers."""
-    values = [value for name, value in list(names.items()) if not name.startswith("__") and name not in _RESULTS]
+    values = _global_values(names)
     containers = [value for value in values if type(value) in (dict, list, tuple, MethodType)]
     items = [item for value in containers for _, item in islice(_items_of(value), _MAX_ITEMS)]
     return set(map(id, values + items))
 
 
-def _is_in_module(value: Any) -> bool:
-    """Return whether an own module holds a value. Stored digests have such a value by its content."""
+def _ids_in_modules() -> set[int]:
+    """Return the ids of the values that own modules hold. Each is opened once, since modules share their imports."""
     modules = [names for names in _own_namespaces() if names.get("__name__") != "__main__"]
-    return any(any(_variables_with(value, names, depth)) for depth, names in product(range(_MAX_DEPTH + 1), modules))
+    level = {id(value): value for names in modules for value in _global_values(names)}
+    ids = set(level)
+    for _ in range(_MAX_DEPTH):
+        items = (item for value in level.values() for _, item in islice(_items_of(value), _MAX_ITEMS))
+        level = {id(item): item for item in items if id(item) not in ids}
+        ids.update(level)
+    return ids
+
+
+def _global_values(names: dict[str, Any]) -> list[Any]:
+    return [value for name, value in list(names.items()) if not name.startswith("__") and name not in _RESULTS]
 
 
 def _is_other_holder(value: Any) -> bool:
