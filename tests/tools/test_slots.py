@@ -175,6 +175,21 @@ def test_a_wait_inside_an_action_keeps_its_slot(one_slot, book):
     assert (result(run), result(second, "other")) == (1, "done")
 
 
+@pytest.mark.dask
+@pytest.mark.slow
+@pytest.mark.parametrize("one_slot", ["dask"], indirect=True)
+def test_a_workers_heartbeat_draws_none_of_a_seeded_nodes_numbers(one_slot):
+    def draw():
+        from distributed import get_worker
+        from distributed.utils import sync
+
+        random.seed(1)
+        sync(get_worker().loop, get_worker().heartbeat)
+        return random.random()
+
+    assert result(start(one_slot, hx.NodeSpec("work", draw))) == random.Random(1).random()
+
+
 def test_a_waiter_keeps_its_seed(one_slot, book):
     def draw(book):
         random.seed(1)

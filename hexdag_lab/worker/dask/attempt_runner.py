@@ -43,6 +43,7 @@ class AttemptRunner:
     """One for each lab and worker."""
 
     def __init__(self, topic: str, worker: Worker, world: WorkerServices) -> None:
+        internals.draw_from_own_generator()
         own = worker if isinstance(worker, LabWorker) else None
         self._topic, self._worker = topic, worker
         self._actions = actions_of(worker)

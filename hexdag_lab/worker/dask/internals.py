@@ -10,12 +10,14 @@ import asyncio
 import inspect
 import logging
 import pickle
+import random
 import secrets
 import threading
 import time
 from collections.abc import Awaitable, Callable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import cache, lru_cache
+from importlib import import_module
 from importlib.metadata import version
 from typing import Any
 
@@ -417,3 +419,12 @@ class PreferredHosts(SchedulerPlugin):
     def transition(self, key: Any, start: str, finish: str, *_: Any, **__: Any) -> None:
         if finish == "no-worker" and MARK in str(key) and (task := self._scheduler.tasks[key]).loose_restrictions:
             task.host_restrictions = None
+
+
+def draw_from_own_generator() -> None:
+    """Keep Dask from drawing a seeded node's numbers. It samples each heartbeat to guess its size."""
+    for name in ("dask.sizeof", "distributed.comm.core", "distributed.utils_comm"):
+        with suppress(ImportError):
+            names = vars(import_module(name))
+            if names.get("random") is random:
+                names["random"] = random.Random()
