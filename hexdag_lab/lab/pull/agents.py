@@ -6,14 +6,12 @@ A node's source has these statements without their layout, and not as pieces, so
 from __future__ import annotations
 
 import ast
-from itertools import pairwise
 
 from hexdag_lab.core.base.secrets import HIDDEN
 from hexdag_lab.core.dag.code.display.exported_clients import is_client, runnable_text
 from hexdag_lab.core.dag.code.proposed_text.statements import BUILTINS
 from hexdag_lab.core.dag.code.secrets import masked_code
 from hexdag_lab.core.dag.code.syntax import ImportStatement, body_of, bound_by, global_names
-from hexdag_lab.core.dag.code_change import changed_names
 from hexdag_lab.core.studies.node_prompts import replace_strings, strings_in
 
 from .cells import Position
@@ -26,9 +24,6 @@ from .workspace import Workspace
 def merge_agent(space: Workspace, history: NodeHistory, agent: str, file: str) -> None:
     """Write all changed statements of an agent, or none of them and a note that says so."""
     changed = changed_statements(history, agent)
-    if not changed:
-        _note_unknown_value(space, history, agent, file)
-        return
     wanted = _statements_of(history.last, agent)
     outdated = changed.difference(wanted)
     project = space.project
@@ -37,7 +32,7 @@ def merge_agent(space: Workspace, history: NodeHistory, agent: str, file: str) -
             project = _with_statement(project, file, text, outdated)
     except (MergeConflict, Unwritable) as problem:
         text = f"{agent} stays as it is in {file}, and differs from v{history.last.version.number}: {problem}"
-        space.notes.append(f"{text}. To take that version, copy it from run.code()")
+        space.leave_unwritten(history.name, f"{text}. To take that version, copy it from run.code()")
         return
     if project is not space.project:
         space.project = project
@@ -48,23 +43,6 @@ def changed_statements(history: NodeHistory, agent: str) -> set[str]:
     """Return the statements that some versions of an agent have, and others lack."""
     versions = [set(statements) for state in history.states if (statements := _statements_of(state, agent))]
     return set.union(*versions) - set.intersection(*versions) if versions else set()
-
-
-def _note_unknown_value(space: Workspace, history: NodeHistory, name: str, file: str) -> None:
-    """Say so if a colleague has changed an object that the run has without its statements."""
-    if not history.given or _statements_of(history.last, name):
-        return
-    given = history.given[-1]
-    if not _has_other_value(given, history.last, name):
-        return
-    *_, latest = (new for old, new in pairwise(history.states) if _has_other_value(old, new, name))
-    if latest.version.by != given.version.by:
-        text = f"{latest.version.by} has changed {name} in v{latest.version.number}, but the run has no source for it"
-        space.notes.append(f"{text}, so it stays as it is in {file}. Ask them for the edit")
-
-
-def _has_other_value(old: NodeRevision, new: NodeRevision, name: str) -> bool:
-    return any(changed.rpartition(".")[2] == name for changed in changed_names(old.spec.code, new.spec.code))
 
 
 def _statements_of(revision: NodeRevision, agent: str) -> list[str]:

@@ -31,10 +31,16 @@ class CellEdits(NamedTuple):
 
 
 def cell_edits(
-    state: RunState, nodes: Collection[str], project: Project, earlier: FunctionText, *, unlisted: Collection[str] = ()
+    state: RunState,
+    nodes: Collection[str],
+    project: Project,
+    earlier: FunctionText,
+    *,
+    unlisted: Collection[str] = (),
+    user: str = "",
 ) -> CellEdits:
     """Merge some nodes into the cells that a kernel has run. The `unlisted` ones are also added to `Dag.of(…)`."""
-    known = histories(state, notebook=True, earlier=earlier)
+    known = histories(state, notebook=True, earlier=earlier, user=user)
     project = without_study_cells(project, known)
     try:
         merged = merge(project, known, only=[name for name in nodes if name in known])

@@ -21,6 +21,7 @@ from . import syntax
 from .agents import merge_agent
 from .cells import Position
 from .definitions import check_order, overwritten
+from .held_globals import merge_held_globals
 from .history import NodeHistory
 from .project import MergeConflict, Project, Unwritable, only
 from .prompts import merge_agent_prompts
@@ -81,6 +82,7 @@ class Helpers:
         for piece in history.last.code.pieces:
             if piece.lacks and (file := self._file(history.name, piece)):
                 merge_agent(self._space, history, piece.name, file)
+        merge_held_globals(self._space, history, self._home(history.name))
 
     def _is_needed(self, history: NodeHistory, piece: Piece, names: set[str]) -> bool:
         """Return whether the file must get a piece that it lacks, if the code that is written reads some names."""

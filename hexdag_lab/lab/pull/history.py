@@ -50,6 +50,7 @@ class NodeRevision(NamedTuple):
         deps: The upstreams that no parameter names.
         in_file: Whether the version is what the file defined: its first, or one that a notebook's cells made.
         own_code: Whether its function came from the owner's file, also by `reload`.
+        by_colleague: Whether another than the user who pulls has proposed it.
     """
 
     version: Version
@@ -60,6 +61,7 @@ class NodeRevision(NamedTuple):
     deps: frozenset[str]
     in_file: bool
     own_code: bool
+    by_colleague: bool
 
 
 class NodeHistory(NamedTuple):
@@ -106,13 +108,14 @@ class NodeHistory(NamedTuple):
         return [replaced.function, *(state.code.function for state in self.states)]
 
 
-def histories(state: RunState, *, notebook: bool, earlier: FunctionText) -> dict[str, NodeHistory]:
+def histories(state: RunState, *, notebook: bool, earlier: FunctionText, user: str = "") -> dict[str, NodeHistory]:
     """Return the history of each node, except those that hand on parts of a result.
 
     Args:
         state: The run.
         notebook: Whether the file is a notebook, whose cells may have changed the run themselves.
         earlier: Finds the functions of nodes that earlier releases have stored.
+        user: Whose file it is. Each user of a queue has their own, so a colleague's cells are not in it.
     """
     from_file = {"start", "cells"} if notebook else {"start"}
     names = set[str]().union(*(version.dag.entries for version in state.versions))
@@ -127,10 +130,12 @@ def histories(state: RunState, *, notebook: bool, earlier: FunctionText) -> dict
             if states:
                 nodes[name] = nodes[name]._replace(removed=nodes[name].removed or version)
             continue
-        in_file = origin in from_file
+        by_colleague = bool(user) and origin != "start" and version.by != user
+        is_foreign = by_colleague and state.queue is not None
+        in_file = origin in from_file and not is_foreign
         if in_file and not is_text(spec):
             own_modules.add(spec.code.module)
-        is_reload = origin == "reload" and spec.code.module in own_modules
+        is_reload = origin == "reload" and spec.code.module in own_modules and not is_foreign
         is_forked = origin == "start" and is_text(spec)  # it was proposed in the run before the fork
         source = full_source(spec)
         revision = NodeRevision(
@@ -142,6 +147,7 @@ def histories(state: RunState, *, notebook: bool, earlier: FunctionText) -> dict
             deps=frozenset(wire.up for wire in version.dag.wires(name) if spec.input_for(wire.param or "") != wire.up),
             in_file=in_file and not is_forked,
             own_code=(in_file or is_reload) and not is_text(spec),
+            by_colleague=by_colleague,
         )
         before = nodes.get(name, NodeHistory(name, []))
         renewed = len(states) if before.removed and is_text(spec) else before.renewed

@@ -37,6 +37,7 @@ class Merged(NamedTuple):
         notes: What the owner should know about what was written.
         kept: The definitions and settings in which the owner's edit differs from the run.
         unapproved: A sentence for each node that keeps a decorator which the run lacks.
+        behind: The nodes whose change was written only in part, as `notes` says.
     """
 
     project: Project
@@ -45,6 +46,7 @@ class Merged(NamedTuple):
     notes: tuple[str, ...]
     kept: tuple[str, ...]
     unapproved: tuple[str, ...]
+    behind: frozenset[str]
 
 
 def merge(project: Project, nodes: Mapping[str, NodeHistory], *, only: Collection[str] | None = None) -> Merged:
@@ -105,7 +107,8 @@ class _Merge:
             raise Refused("\n".join(dict.fromkeys(conflicts)), rule="pull-conflict")
         notes, kept = (tuple(dict.fromkeys(lines)) for lines in (space.notes, space.kept))
         unapproved = tuple(text for name, text in space.unapproved.items() if name not in left_out)
-        return Merged(space.project, tuple(sorted(space.taken)), left_out, notes, kept, unapproved)
+        versions = tuple(sorted(space.taken))
+        return Merged(space.project, versions, left_out, notes, kept, unapproved, frozenset(space.behind))
 
     def _clashes(self) -> Iterator[str]:
         """The names that the merge has given to two nodes, so that the file would not load."""

@@ -87,7 +87,8 @@ def _pull_nodes(connection: Connection, state: RunState, target: Path, *, check:
     """Pull the run of the owner's own graph."""
     partners = paired_with(target)
     notebook = next((path for path in (target, *partners) if path.suffix.lower() == ".ipynb"), None)
-    nodes = histories(state, notebook=notebook is not None, earlier=stored_functions(connection.shipping))
+    earlier = stored_functions(connection.shipping)
+    nodes = histories(state, notebook=notebook is not None, earlier=earlier, user=connection.owner.id)
     scripts = [path for path in partners if target == notebook and path.suffix == ".py"]
     merges, edits = list[Merged](), dict[str, _Edit]()
     for path in (target, *scripts):
@@ -103,7 +104,7 @@ def _pull_nodes(connection: Connection, state: RunState, target: Path, *, check:
         rewritten = {str(path): path.read_bytes() for path in scripts if str(path) not in new}
         files.write(new | rewritten, old | rewritten)
     if state.queue is not None and not check:
-        note_pull(connection, state, nodes.keys() - merges[0].left_out.keys())
+        note_pull(connection, state, nodes.keys() - merges[0].left_out.keys() - merges[0].behind)
     by_hand = [(name, rec.set_by) for name, rec in sorted(state.nodes.items()) if is_set_by_hand(rec)]
     notes = [note for merged in merges for note in merged.notes]
     notes += [f"{name} has a value that {who} set by hand, which cannot be written to a file" for name, who in by_hand]

@@ -22,6 +22,7 @@ class Workspace:
         unapproved: For each node that keeps a decorator which the run lacks, a sentence that says so.
         kept: The definitions and settings in which the owner's edit differs from the run.
         taken: The numbers of the versions whose changes were written.
+        behind: The nodes whose change was written only in part.
     """
 
     def __init__(self, project: Project, nodes: Mapping[str, NodeHistory]) -> None:
@@ -32,6 +33,12 @@ class Workspace:
         self.unapproved: dict[str, str] = {}
         self.kept: list[str] = []
         self.taken: set[int] = set()
+        self.behind: set[str] = set()
+
+    def leave_unwritten(self, node: str, note: str) -> None:
+        """Note that the file keeps its own value of a global that a node uses."""
+        self.notes.append(note)
+        self.behind.add(node)
 
     @property
     def project(self) -> Project:

@@ -64,6 +64,7 @@ class CellsBehind(NamedTuple):
     nodes: tuple[str, ...]
     earlier: FunctionText
     unlisted: tuple[str, ...] = ()
+    user: str = ""
 
 
 def propose_edits(connection: Connection, name: str, dag: Dag | None, inputs: Mapping[str, Any] | None) -> CellStatus:
@@ -110,7 +111,8 @@ def propose_edits(connection: Connection, name: str, dag: Dag | None, inputs: Ma
     has_button = False
     if (conflicts or behind) and in_cell():
         unlisted = tuple(node for node in behind if node in state.dag and node not in cell.dag)
-        offer = CellsBehind(state, conflicts + behind, stored_functions(connection.shipping), unlisted)
+        earlier = stored_functions(connection.shipping)
+        offer = CellsBehind(state, conflicts + behind, earlier, unlisted, connection.owner.id)
         has_button = screens.show(offer, "cell")
     if (merge.conflicts or merge.behind) and not has_button:
         lines.append(f"lab.queue({name!r}).pull(FILE) writes the queue's version into a file.")

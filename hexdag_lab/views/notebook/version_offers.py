@@ -105,7 +105,7 @@ def display_queue_offer(behind: CellsBehind) -> bool:
     if shell is None or shell.history_manager is None:
         return False
     project = Project(executed_cells(shell.history_manager.input_hist_raw), executed=True)
-    edits = cell_edits(behind.state, behind.nodes, project, behind.earlier, unlisted=behind.unlisted)
+    edits = cell_edits(behind.state, behind.nodes, project, behind.earlier, unlisted=behind.unlisted, user=behind.user)
     if edits.cells:
         head = " ".join([f"The queue has an approved version of {listed(behind.nodes)}.", *edits.notes])
         publish_display_data(_offer_of(head, edits.cells, advice="Run the changed cells, and then this one."))
