@@ -74,12 +74,16 @@ def live(tmp_path, monkeypatch):
     return folder
 
 
-def work(folder: Path, order: str, pool: str = "inline") -> list[str]:
-    """Run the script, which approves all that waits, and return the kinds of those requests."""
+def run_script(folder: Path, order: str, pool: str = "inline") -> subprocess.CompletedProcess[str]:
     command = [sys.executable, "desk.py", pool, order]
     done = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=180, check=False)
     assert done.returncode == 0, done.stderr
-    return done.stdout.split()
+    return done
+
+
+def work(folder: Path, order: str, pool: str = "inline") -> list[str]:
+    """Run the script, which approves all that waits, and return the kinds of those requests."""
+    return run_script(folder, order, pool).stdout.split()
 
 
 def booked(folder: Path, book: str = "relative") -> list[str]:
@@ -117,10 +121,27 @@ def test_the_code_of_a_copy_outlasts_gc_and_an_edit_is_still_proposed(live):
 
 @pytest.mark.slow
 @pytest.mark.process
+def test_a_node_that_cannot_follow_after_a_revert_is_named_and_follows_after_a_pull(live):
+    work(live, "first")
+    (live / "desk.py").write_text(DESK.replace("    book(order)", "    book(order.upper())"))
+    work(live, "second")
+    with hx.Lab(pool="inline", store=f"sqlite:///{live}/.hexdag/lab.db", owner=ME) as lab:
+        assert lab.queue("desk").revert(to=1).wait(PATIENCE) == "APPLIED"
+    staging = shutil.copytree(live, live.with_name("staging"))
+    assert f"solve still works in {live}" in run_script(staging, "third").stderr
+    subprocess.run([sys.executable, "-m", "hexdag_lab", "pull", "desk", "desk.py"], cwd=staging, check=True)
+    assert "still works" not in run_script(staging, "fourth").stderr
+    assert booked(staging, "by_path") == ["SECOND", "first", "fourth"]
+
+
+@pytest.mark.slow
+@pytest.mark.process
 def test_a_path_that_is_written_out_stays(live):
     (live / "shop.py").write_text(RELATIVE_SHOP.replace('"relative"', repr(str(live / "shared"))))
     work(live, "real")
-    assert work(shutil.copytree(live, live.with_name("staging")), "practice") == []
+    done = run_script(shutil.copytree(live, live.with_name("staging")), "practice")
+    assert done.stdout.split() == []
+    assert "still works" not in done.stderr
     assert booked(live, "shared") == ["practice", "real"]
 
 

@@ -7,17 +7,22 @@ the program's code, and nothing is proposed. A path that is written out has not 
 from __future__ import annotations
 
 import re
+from collections.abc import Collection
 from functools import partial
 from pathlib import PurePath
 from typing import Any
 
+from hexdag_lab.core.base.safe_text import safe
 from hexdag_lab.core.dag.code.identity.reading import Plain, Reading, is_plain
+from hexdag_lab.core.dag.code.source.capture import source_of_node
+from hexdag_lab.core.dag.code.source.definitions import NodeSource
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.machine.queues.cell_merge import CELL, content_after
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.lab.connection.connection import Connection
 from hexdag_lab.lab.connection.last_call import load_last_call, note_bare_digests
 from hexdag_lab.lab.connection.same_nodes import bare_digests
+from hexdag_lab.lab.results import warn_user
 from hexdag_lab.runtime.artifacts.moved_project import (
     FolderMove,
     moves_of,
@@ -33,7 +38,7 @@ class _ReadingBeforeMove(Reading):
     def __init__(self, move: FolderMove, left_out: frozenset[tuple[str, str]], *, skips_reruns: bool) -> None:
         super().__init__(left_out, skips_reruns=skips_reruns)
         self._old = str(move.old)
-        self._new = re.compile(rf"{re.escape(str(move.new))}(?![\w.-])")
+        self._new = _pattern_of(move.new)
 
     def plain(self, value: Any) -> Plain | None:
         return super().plain(self._as_before(value) if is_plain(value) else value)
@@ -83,3 +88,28 @@ def follow_moved_nodes(connection: Connection, state: RunState, dag: Dag) -> Non
         connection.in_store(lambda store: write_moved_code(store, state.run, key, moved))
     for graph, name in matches:  # last, because a repeat after a crash would not find these nodes again
         note_bare_digests(connection, state.run, graph, {name: now[name]})
+    _warn_of_old_folders(state, dag, moved, moves_of(files))
+
+
+def _warn_of_old_folders(state: RunState, dag: Dag, moved: Collection[str], moves: list[FolderMove]) -> None:
+    """Name the running nodes that cannot follow, because the program has other code for them, as after a revert."""
+    for name in sorted(state.dag.nodes.keys() & dag.nodes.keys()):
+        stored = state.dag.nodes[name]
+        if stored.source is None or stored.blob in moved:
+            continue
+        for old, new in moves:
+            has_only_old = old != new and _has_folder(stored.source, old) and not _has_folder(stored.source, new)
+            if has_only_old and _has_folder(source_of_node(dag.nodes[name]), new):
+                text = f"{name} still works in {old}, because your code of it differs from that of v{state.version}"
+                fix = f"approve your change, or take the queue's code with lab.queue({state.run!r}).pull(FILE)"
+                warn_user(safe(f"{text}. To move it to {new}, {fix} and run that"), UserWarning)
+                break
+
+
+def _has_folder(source: NodeSource, folder: PurePath) -> bool:
+    texts = [part.text for part in source.definitions] + [value.text for value in source.held]
+    return any(map(_pattern_of(folder).search, texts))
+
+
+def _pattern_of(folder: PurePath) -> re.Pattern[str]:
+    return re.compile(rf"{re.escape(str(folder))}(?![\w.-])")
