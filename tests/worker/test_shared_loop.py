@@ -20,7 +20,7 @@ from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.worker.context import Note
 from hexdag_lab.worker.process import shared_loop, slots
 from hexdag_lab.worker.process.slots import MAX_SHARING, SlotClaim, Slots
-from hexdag_lab.worker.safepoint import Answers
+from hexdag_lab.worker.safepoint import Answers, AttemptMoved
 from tests.runtime.kit import until
 from tests.worker.attempts import Attempt, attempt
 
@@ -60,6 +60,15 @@ def test_attempts_and_their_callbacks_have_one_loop() -> None:
     loop = attempt(its_loop).value
     assert attempt(its_loop, timeout=WAIT).value == loop
     assert attempt(lambda loop: its_loop(), ups={"loop": loop}, when=is_on).value == loop
+
+
+@pytest.mark.parametrize(("error", "is_logged"), [(AttemptMoved(), False), (ValueError("a fault"), True)])
+def test_a_frameworks_report_of_a_crashed_task_is_logged_unless_the_lab_has_ended_it(caplog, error, is_logged) -> None:
+    async def reports() -> None:
+        asyncio.get_running_loop().call_exception_handler({"message": "a task has crashed", "exception": error})
+
+    attempt(reports)
+    assert ("a task has crashed" in caplog.text) == is_logged
 
 
 def test_all_tasks_of_an_attempt_run_on_its_own_thread() -> None:

@@ -134,6 +134,13 @@ class _Loop(asyncio.SelectorEventLoop):
                 _log.warning("a callback on the event loop of the nodes raised %r", error)
         self.close()
 
+    def default_exception_handler(self, context: dict[str, Any]) -> None:
+        """Log no signal that ends an attempt on purpose, which a framework may report as the crash of a task."""
+        error = context.get("exception")
+        is_signal = not isinstance(error, Exception) and type(error).__module__.startswith("hexdag_lab.")
+        if not is_signal:
+            super().default_exception_handler(context)
+
     def wait_for_turn(self) -> None:
         """If the step of this thread has been overtaken, wait until it is the only one that runs again."""
         if self.overtaken and (carrier := self.overtaken.get(threading.get_ident())) is not None:
