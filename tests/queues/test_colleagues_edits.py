@@ -70,6 +70,7 @@ WRITTEN = {
 }
 NAMED = {
     "one of two models": ('"Payments", model=MODEL', '"Payments", model="o3"', "'gpt-4o' has become 'o3'"),
+    "a known string": ('"Payments", model=MODEL', '"Payments", model="Intake"', "'gpt-4o' has become 'Intake'"),
     "a tool's code": ('"paid"', '"done"', "ben has changed pay in v2"),
 }
 

@@ -50,7 +50,7 @@ class NodeRevision(NamedTuple):
         deps: The upstreams that no parameter names.
         in_file: Whether the version is what the file defined: its first, or one that a notebook's cells made.
         own_code: Whether its function came from the owner's file, also by `reload`.
-        by_colleague: Whether another than the user who pulls has proposed it.
+        by_colleague: Whether somebody other than the user who pulls has proposed it.
     """
 
     version: Version

@@ -11,7 +11,7 @@ from hexdag_lab.core.dag.code.display.exported_clients import is_client, runnabl
 from hexdag_lab.core.dag.code.source.definitions import Definition
 from hexdag_lab.core.dag.code.source.pieces import Piece
 from hexdag_lab.core.dag.code.syntax import bound_by, parsed
-from hexdag_lab.core.studies.node_prompts import replace_strings, strings_in
+from hexdag_lab.core.studies.node_prompts import replace_strings, sentences_of, strings_in
 
 from .cells import Position
 from .history import NodeHistory, NodeRevision
@@ -29,7 +29,7 @@ def merge_agent_prompts(space: Workspace, history: NodeHistory, file_of: Callabl
         for wanted, earlier in replaced_strings(history, piece.name):
             merged.add(piece)
             file = file_of(piece)
-            if not _has_coached_prompt(history):
+            if not _is_coached(history, wanted):
                 _merge_edited_string(space, history, piece.name, file, wanted, earlier)
                 continue
             places = [place for place, _ in space.project.statements(file)]
@@ -60,9 +60,12 @@ def _merge_edited_string(
         text = replace_strings(outdated[0].text, dict.fromkeys(earlier, wanted))
         space.project = space.project.replaced(outdated[0], text)
         space.taken.add(history.last.version.number)
-    elif not any(wanted in strings for _, strings in statements):
+        return
+    is_missing = not any(wanted in strings for _, strings in statements)
+    was_there = any(wanted in _strings_of(state, agent) for state in history.given)  # so it proves no edit by hand
+    if is_missing or (outdated and was_there and history.last.by_colleague):
         edit = f"{shortened(min(earlier), MAX_QUOTED)!r} has become {shortened(wanted, MAX_QUOTED)!r}"
-        text = f"{agent} stays as it is in {file}, and differs from v{history.last.version.number}: {edit}"
+        text = f"{agent} stays as it is in {file}, but in v{history.last.version.number} {edit}"
         space.leave_unwritten(history.name, f"{text}. Make that edit by hand; run.code() shows where")
 
 
@@ -70,8 +73,9 @@ def _is_last_definition(space: Workspace, file: str, place: Position) -> bool:
     return all(space.project.defined(file, name)[-1:] == [place] for name in bound_by(place.node))
 
 
-def _has_coached_prompt(history: NodeHistory) -> bool:
-    return any(state.spec.code.has_new_prompt for state in history.states)
+def _is_coached(history: NodeHistory, text: str) -> bool:
+    has_coach = any(state.spec.code.has_new_prompt for state in history.states)
+    return has_coach and text in sentences_of(history.last.spec).values()
 
 
 def replaced_strings(history: NodeHistory, agent: str) -> Iterator[tuple[str, set[str]]]:
