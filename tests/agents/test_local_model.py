@@ -38,10 +38,17 @@ def url() -> Iterator[str]:
         yield url
 
 
-def agent(name: str, url: str, **options: Any) -> hx.LLMAgent:
-    return hx.LLMAgent(
-        name, model=local_model.MODEL, url=url, seconds=200, context_tokens=800, answer_tokens=400, **options
-    )
+@pytest.fixture
+def planners_url() -> Iterator[str]:
+    """The smaller model lets its new nodes wait for themselves, which no grammar rules out and the lab refuses."""
+    if why := local_model.missing(local_model.TOOL_MODEL):
+        pytest.skip(why)
+    with local_model.served(local_model.TOOL_MODEL) as url:
+        yield url
+
+
+def agent(name: str, url: str, model: str = local_model.MODEL, **options: Any) -> hx.LLMAgent:
+    return hx.LLMAgent(name, model=model, url=url, seconds=200, context_tokens=800, answer_tokens=400, **options)
 
 
 def test_its_ballots_are_valid_and_counted(room: Room, url: str) -> None:
@@ -55,19 +62,20 @@ def test_its_ballots_are_valid_and_counted(room: Room, url: str) -> None:
     assert call.tokens[0] < 2000
 
 
-def test_its_changes_are_built_from_the_catalogue_and_pass_the_checks(room: Room, url: str) -> None:
+def test_its_changes_are_built_from_the_catalogue_and_pass_the_checks(room: Room, planners_url: str) -> None:
     # The model never declines, so it would also answer each node that it has added.
     scout = agent(
-        "scout", url, role="executor", votes=False, proposes={"NodeSucceeded:load"}, may="add", caps=hx.Caps(nodes=2),
-        goal="Add one node that cleans the table.",
+        "scout", planners_url, local_model.TOOL_MODEL, role="executor", votes=False, proposes={"NodeSucceeded:load"},
+        may="add", caps=hx.Caps(nodes=2), goal="Add one node that cleans the table.",
     )  # fmt: skip
     room.lab.add_agent(scout)
     run = room.lab.start(hx.Dag.of(load), policy=hx.OwnerDecides())  # the risky operation would need a person anyway
-    [waiting] = until(room.lab.inbox, seconds=250)
+    [call] = until(lambda: calls(run), seconds=250)
+    assert (call.purpose, call.outcome) == ("propose", "answered")
+    [waiting] = until(room.lab.inbox)
     waiting.vote(room.lab.owner.id, "approve")
     run.wait(60)
-    [call] = calls(run)
-    assert (call.purpose, call.outcome) == ("propose", "answered")
+    assert calls(run) == [call]
     [proposal] = run.proposals.values()
     new = [change.new for change in proposal.changeset.nodes.values()]
     assert new
