@@ -1,4 +1,4 @@
-"""What has led to a call, for its voters: its case's earlier results and actions, and an agent's last words."""
+"""Shows a voter what has led to a call: the results and actions of its case, and the last words of an agent."""
 
 from __future__ import annotations
 

@@ -45,7 +45,7 @@ class UndoneSettings:
 
     @contextmanager
     def ignoring(self) -> Iterator[None]:
-        """Take no change in this block for a node's. The worker copies the program's own settings in it."""
+        """Do not attribute the changes in this block to a node. It is for copying the program's own settings."""
         before = {place: read() for place, read in list(self._readers.items())}
         yield
         for place, read in list(self._readers.items()):

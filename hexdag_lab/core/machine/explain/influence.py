@@ -64,7 +64,7 @@ def influence_of(state: RunState, proposal: Proposal, voter: str) -> Influence:
 
 
 def deciders_without_advisers(state: RunState, proposal: Proposal) -> str:
-    """Return the names after "applied by". They are only people if no objection of the agents would have stopped it."""
+    """Return the names after "applied by". Agents are left out if their objection would not have stopped it."""
     everyone = deciders(proposal)
     electorate = proposal.electorate
     if proposal.state is not ProposalState.APPLIED or electorate is None:
