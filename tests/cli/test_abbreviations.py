@@ -1,6 +1,6 @@
 """A shortened flag that a release took keeps its meaning.
 
-After a release, add it to `SURFACES`, and write the table with `python -m tests.cli.test_abbreviations`.
+After a release, add it to `RELEASES`, and write the table with `python -m tests.cli.test_abbreviations`.
 """
 
 import argparse
@@ -14,12 +14,10 @@ from hexdag_lab.cli.main import parser
 
 RELEASED = Path(__file__).parents[1] / "released"
 TABLE = Path(abbreviations.__file__).with_name("released_flags.json")
+RELEASES = ("078832d", "17acb25", "c290a134", "2a0f4551", "b266439c", "76faa2cc", "16c143a2", "50d34565", "003adf1c")
 SURFACES = [  # the oldest first; each has the commands that are new or have changed
     RELEASED / "078832d" / "surface-c121443.json",
-    *(
-        RELEASED / name / "surface.json"
-        for name in ("078832d", "17acb25", "c290a134", "2a0f4551", "b266439c", "76faa2cc", "16c143a2", "50d34565")
-    ),
+    *(RELEASED / name / "surface.json" for name in RELEASES),
 ]
 
 
