@@ -328,7 +328,9 @@ class Toolbox:
         """One proposal, open or decided, with its whole diff and its votes."""
         return {**self._shown(proposal, WHOLE), "outcome": self._outcome(proposal)[0].text}
 
-    def propose(self, reason: str, steps: list[dict[str, Any]], run: str = "", in_reply_to: str = "") -> dict[str, Any]:
+    def propose(
+        self, reason: str, steps: list[dict[str, Any]], run: str = "", in_reply_to: str = "", title: str = ""
+    ) -> dict[str, Any]:
         """Propose to add nodes of the catalog, remove nodes, or change edges. `catalogue` has the form of the steps."""
 
         def make(target: Run) -> ProposalHandle:
@@ -339,7 +341,7 @@ class Toolbox:
                 raise DagError("; ".join(change))
             handling = {**change.handling, **dict.fromkeys(change.removed, Handling("restart", "keep"))}
             change = replace(change, handling=FrozenDict(handling))
-            return target.propose(change, by=self.agent, reason=reason, in_reply_to=in_reply_to)
+            return target.propose(change, by=self.agent, reason=reason, in_reply_to=in_reply_to, title=title)
 
         try:
             return self._submit(run, make)
@@ -357,6 +359,7 @@ class Toolbox:
         run: str = "",
         in_reply_to: str = "",
         base: int | None = None,
+        title: str = "",
     ) -> dict[str, Any]:
         """Propose code for a node or a new node: Python text that defines the function `node`, without decorators.
 
@@ -367,7 +370,15 @@ class Toolbox:
         def make(target: Run) -> ProposalHandle:
             read = self._base(target, base, {node: source})
             return target.rewrite(
-                node, source, self.agent, reason, after=after or (), params=params, in_reply_to=in_reply_to, base=read
+                node,
+                source,
+                self.agent,
+                reason,
+                after=after or (),
+                params=params,
+                in_reply_to=in_reply_to,
+                title=title,
+                base=read,
             )
 
         return self._submit(run, make)
@@ -382,6 +393,7 @@ class Toolbox:
         in_reply_to: str = "",
         base: int | None = None,
         prompts: dict[str, str] | None = None,
+        title: str = "",
     ) -> dict[str, Any]:
         """Propose to change, add and remove several nodes at once, also finished ones.
 
@@ -394,7 +406,7 @@ class Toolbox:
             if prompts:
                 view, shipping = target.view, connection_of(self.lab).shipping
                 change = change_prompts(view, shipping, find_prompts(view, list(view.dag)), prompts)
-                return target.propose(change, by=self.agent, reason=reason, in_reply_to=in_reply_to)
+                return target.propose(change, by=self.agent, reason=reason, in_reply_to=in_reply_to, title=title)
             return target.edit(
                 code=code,
                 params=params,
@@ -402,6 +414,7 @@ class Toolbox:
                 by=self.agent,
                 reason=reason,
                 in_reply_to=in_reply_to,
+                title=title,
                 base=self._base(target, base, code or {}, [*(params or ()), *(remove or ())]),
             )
 
@@ -421,14 +434,14 @@ class Toolbox:
         return None
 
     def set_params(
-        self, node: str, params: dict[str, Any], reason: str, run: str = "", in_reply_to: str = ""
+        self, node: str, params: dict[str, Any], reason: str, run: str = "", in_reply_to: str = "", title: str = ""
     ) -> dict[str, Any]:
         """Propose new parameter values for a node, which then reruns with its dependents."""
 
         def make(target: Run) -> ProposalHandle:
             editor = TextEditor(target.state, connection_of(self.lab).shipping, {}, by_owner=False)
             values = editor.values(node, params)
-            return target.set_params(node, values, by=self.agent, reason=reason, in_reply_to=in_reply_to)
+            return target.set_params(node, values, by=self.agent, reason=reason, in_reply_to=in_reply_to, title=title)
 
         return self._submit(run, make)
 
@@ -444,7 +457,9 @@ class Toolbox:
         parts = [*bad_cases_text(view, list(view.dag)), *prompts_text(find_prompts(view, list(view.dag)))]
         return {"run": target.id, "text": "\n\n".join(parts) or "only a queue has cases"}
 
-    def retry(self, reason: str, node: str = "", run: str = "", in_reply_to: str = "") -> dict[str, Any]:
+    def retry(
+        self, reason: str, node: str = "", run: str = "", in_reply_to: str = "", title: str = ""
+    ) -> dict[str, Any]:
         """Propose to retry a failed or cancelled node; default: all of them."""
         return self._submit(run, lambda target: target.retry(node or None, self.agent, reason, in_reply_to=in_reply_to))
 
@@ -456,17 +471,22 @@ class Toolbox:
         in_reply_to: str = "",
         items: list[int | str] | None = None,
         actions: bool = False,
+        title: str = "",
     ) -> dict[str, Any]:
         """Propose to rerun a finished node, or some `items`. To repeat its `actions` needs a person."""
 
         def make(target: Run) -> ProposalHandle:
-            return target.rerun(node, self.agent, reason, items=items, actions=actions, in_reply_to=in_reply_to)
+            return target.rerun(
+                node, self.agent, reason, items=items, actions=actions, in_reply_to=in_reply_to, title=title
+            )
 
         return self._submit(run, make)
 
-    def revert(self, to: int, reason: str, run: str = "", in_reply_to: str = "") -> dict[str, Any]:
+    def revert(self, to: int, reason: str, run: str = "", in_reply_to: str = "", title: str = "") -> dict[str, Any]:
         """Propose to go back to a version, with the results that it had: see `versions`."""
-        return self._submit(run, lambda target: target.revert(to, self.agent, reason, in_reply_to=in_reply_to))
+        return self._submit(
+            run, lambda target: target.revert(to, self.agent, reason, in_reply_to=in_reply_to, title=title)
+        )
 
     def ask(
         self,
@@ -476,6 +496,7 @@ class Toolbox:
         to: list[str] | None = None,
         run: str = "",
         in_reply_to: str = "",
+        title: str = "",
     ) -> dict[str, Any]:
         """Ask the people of a run: a new node whose result is the answer. It is proposed like any other node.
 
@@ -486,7 +507,7 @@ class Toolbox:
             name = next(name for number in count(1) if (name := f"question_{number}") not in target.dag)
             asked = ask_node(name, question, options, to=to or people)
             change = Changeset.on(target.dag).add_node(asked)
-            return target.propose(change, by=self.agent, reason=reason, in_reply_to=in_reply_to)
+            return target.propose(change, by=self.agent, reason=reason, in_reply_to=in_reply_to, title=title)
 
         return self._submit(run, make)
 

@@ -200,20 +200,25 @@ class Agent:
         found = self._lab().context(run)
         return found if proposal is None else found._replace(proposal=found.run.proposals[proposal.id])
 
-    def propose_node_addition(self, spec: Any, reason: str = "", *, in_reply_to: str = "") -> Any:
+    def propose_node_addition(self, spec: Any, reason: str = "", *, in_reply_to: str = "", title: str = "") -> Any:
         """Propose to add a node to the lab's latest run.
 
         Args:
             spec: A node, spec or function.
             reason: The reason that voters read.
             in_reply_to: The id of an earlier proposal of this agent that this one replaces.
+            title: The heading of its card.
 
         Returns:
             The `ProposalHandle`.
         """
-        return self._lab().propose(lambda dag: Changeset.on(dag).add_node(spec).because(reason, in_reply_to), reason)
+        return self._lab().propose(
+            lambda dag: Changeset.on(dag).add_node(spec).because(reason, in_reply_to, title=title), reason
+        )
 
-    def propose_subgraph(self, parent: str, sub: Any, reason: str = "", *, in_reply_to: str = "") -> Any:
+    def propose_subgraph(
+        self, parent: str, sub: Any, reason: str = "", *, in_reply_to: str = "", title: str = ""
+    ) -> Any:
         """Propose to add a whole graph to the lab's latest run.
 
         Args:
@@ -221,12 +226,13 @@ class Agent:
             sub: The graph.
             reason: The reason that voters read.
             in_reply_to: The id of an earlier proposal of this agent that this one replaces.
+            title: The heading of its card.
 
         Returns:
             The `ProposalHandle`.
         """
         return self._lab().propose(
-            lambda dag: Changeset.on(dag).add_subgraph(parent, sub).because(reason, in_reply_to), reason
+            lambda dag: Changeset.on(dag).add_subgraph(parent, sub).because(reason, in_reply_to, title=title), reason
         )
 
     def wait_for_approval(self, proposal: Any, timeout: float | None = None) -> Any:

@@ -13,6 +13,7 @@ from hexdag_lab.core.base import screens
 from hexdag_lab.core.base.errors import HexdagError, NotAllowed, Refused
 from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.base.secrets import secrets_among
+from hexdag_lab.core.base.titles import as_title
 from hexdag_lab.core.base.wording import counted
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.node import NodeRef
@@ -515,7 +516,7 @@ class ProposalHandle(ProposalView):
             raise TypeError(f"good must be True or False, not {good!r}")
         self._command(ms.Judge(time.time(), self._id, name_of(by or self._connection.owner), good, reason))
 
-    def propose_again(self, by: Agent | str | None = None, reason: str = "") -> ProposalHandle:
+    def propose_again(self, by: Agent | str | None = None, reason: str = "", *, title: str = "") -> ProposalHandle:
         """Propose the same change again, after it was rejected or has expired. A resting run wakes for it.
 
         Nodes that have finished without it would run again, unless they have side effects.
@@ -523,6 +524,7 @@ class ProposalHandle(ProposalView):
         Args:
             by: The proposer. Defaults to the lab's owner.
             reason: Defaults to the reason of this proposal.
+            title: Defaults to the title of this proposal.
 
         Returns:
             The new proposal.
@@ -548,6 +550,7 @@ class ProposalHandle(ProposalView):
             change,
             by=who,
             reason=reason or old.reason,
+            title=title or old.title,
             raises=old.raises,
             steers=old.steers,
             priority=old.priority,
@@ -555,7 +558,7 @@ class ProposalHandle(ProposalView):
             notebook=old.follows if who == old.by else "",
         )
 
-    def propose_revert(self, by: Agent | str | None = None, reason: str = "") -> ProposalHandle:
+    def propose_revert(self, by: Agent | str | None = None, reason: str = "", *, title: str = "") -> ProposalHandle:
         """Propose to take back this change of a queue, whose `outcome` is "worse". The revert can be tested first.
 
         If the verdict also names the change before, this takes back both.
@@ -563,6 +566,7 @@ class ProposalHandle(ProposalView):
         Args:
             by: The proposer. Defaults to the lab's owner.
             reason: Defaults to the figures of the verdict.
+            title: Defaults to "Back to v3", with the version that it goes back to.
 
         Returns:
             The revert. If one is open already, that one.
@@ -583,7 +587,9 @@ class ProposalHandle(ProposalView):
             if (other.back_to, other.base) == (target, state.version):
                 return ProposalHandle(self._connection, self._run_id, other.id)
         reason = reason or f"back to v{target}, since v{outcome.version} is {outcome}"
-        return submit(self._connection, self._run_id, reverted(state, target), by=by, reason=reason, back_to=target)
+        title = title or f"Back to v{target}"
+        change = reverted(state, target)
+        return submit(self._connection, self._run_id, change, by=by, reason=reason, title=title, back_to=target)
 
     def withdraw(self, by: Agent | str | None = None, *, reason: str = "") -> None:
         """Withdraw the proposal.
@@ -684,18 +690,20 @@ def submit(
     *,
     by: Agent | str | None,
     reason: str,
+    title: str = "",
     in_reply_to: ProposalHandle | str = "",
     **options: Unpack[ProposalOptions],
 ) -> ProposalHandle:
     """Propose a changeset whose code is already stored."""
     who, feed = name_of(by or connection.owner), connection.feed(run_id)
     old = in_reply_to.id if isinstance(in_reply_to, ProposalHandle) else in_reply_to
+    title = as_title(title)
     connection.surroundings.update(run_id)
     while True:
         state = feed.state
         known = state.proposals
         with connection.proposal_ids.next(run_id, known, len(known) - state.tools.opened) as id_:
-            message = ms.Propose(time.time(), id_, changeset, who, reason, in_reply_to=old, **options)
+            message = ms.Propose(time.time(), id_, changeset, who, reason, in_reply_to=old, title=title, **options)
             accepted = _accepted(connection, run_id, message)
             feed.wait(lambda state: id_ in state.proposals, 30)  # ours, or that of a process that took the id
         if accepted:

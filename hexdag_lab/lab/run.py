@@ -576,6 +576,7 @@ class Run:
         apply_from: str = "now",
         *,
         in_reply_to: ProposalHandle | str = "",
+        title: str = "",
     ) -> ProposalHandle:
         """Put a change to the vote, and return without waiting for it.
 
@@ -587,6 +588,7 @@ class Run:
             apply_from: When an approved change is applied: "now"; "after:NODE", when that node is done; or "wave", when
                 the current wave is done.
             in_reply_to: An earlier proposal of the same proposer that this one replaces.
+            title: The heading of its card. It becomes one line of at most 120 characters.
 
         Returns:
             The proposal. If the change fails a check, the proposal is REJECTED, and its `checks` say why.
@@ -612,7 +614,8 @@ class Run:
                 self.id, namespaces_of(filter(None, (one.new for one in changeset.nodes.values())))
             )
         old = in_reply_to or changeset.in_reply_to
-        return self.proposed(by, shipped, why, priority=priority, apply_from=apply_from, in_reply_to=old)
+        title = title or changeset.title
+        return self.proposed(by, shipped, why, priority=priority, apply_from=apply_from, in_reply_to=old, title=title)
 
     def reload(
         self,
@@ -622,6 +625,7 @@ class Run:
         *,
         rerun: bool | None = None,
         in_reply_to: ProposalHandle | str = "",
+        title: str = "",
     ) -> ProposalHandle:
         """Propose new code for the node with the function's name, and for nodes made from it with `as_node`.
 
@@ -634,6 +638,7 @@ class Run:
             reason: Why the change is wanted.
             rerun: Whether a finished node runs again, with all nodes that depend on it.
             in_reply_to: An earlier proposal of the same proposer that this one replaces.
+            title: The heading of its card.
 
         Raises:
             UnknownNode: If no node has this function.
@@ -649,7 +654,11 @@ class Run:
                 warnings.warn(remark, stacklevel=2)
         if not change.empty:
             return self.propose(
-                change, by=by, reason=reason or f"new code for {', '.join(change.changed)}", in_reply_to=in_reply_to
+                change,
+                by=by,
+                reason=reason or f"new code for {', '.join(change.changed)}",
+                in_reply_to=in_reply_to,
+                title=title,
             )
         again = other_results.run_again(state, nodes_of(state.dag, fn), bool(rerun))
         return self.proposed(
@@ -657,6 +666,7 @@ class Run:
             self._connection.shipping.restoring(state.dag, fn, again),
             reason or "once more",
             in_reply_to=in_reply_to,
+            title=title,
         )
 
     def try_out(
@@ -715,6 +725,7 @@ class Run:
         rerun: bool = True,
         in_reply_to: ProposalHandle | str = "",
         base: int | None = None,
+        title: str = "",
     ) -> ProposalHandle:
         """Propose code as text, for a node or a new node.
 
@@ -733,6 +744,7 @@ class Run:
             in_reply_to: An earlier proposal of the same proposer that this one replaces.
             base: The version that the proposer has read. If a later one has changed the same node, the proposal is
                 CONFLICTED. Defaults to the latest version.
+            title: The heading of its card.
 
         Raises:
             SchemaError: If the text cannot be this node's function, uses a name that is not defined, or redefines one
@@ -742,7 +754,9 @@ class Run:
         name, ups = composed(node_name(node)), [node_name(up) for up in after]
         change = self._editor(by, base).rewrite(name, source, params=params or {}, after=ups, rerun=rerun)
         self._connection.check_packages(self.id, new_packages(self._dag_of(base), change))
-        return self.propose(change, by=by, reason=reason or f"new code for {name}", in_reply_to=in_reply_to)
+        return self.propose(
+            change, by=by, reason=reason or f"new code for {name}", in_reply_to=in_reply_to, title=title
+        )
 
     def edit(
         self,
@@ -754,6 +768,7 @@ class Run:
         reason: str = "",
         in_reply_to: ProposalHandle | str = "",
         base: int | None = None,
+        title: str = "",
     ) -> ProposalHandle:
         """Propose to change, add and remove several nodes at once. Finished nodes run again.
 
@@ -766,6 +781,7 @@ class Run:
             in_reply_to: An earlier proposal of the same proposer that this one replaces.
             base: The version that the proposer has read. If a later one has changed the same node, the proposal is
                 CONFLICTED. Defaults to the latest version.
+            title: The heading of its card.
 
         Raises:
             SchemaError: If a text cannot be its node's function.
@@ -777,7 +793,7 @@ class Run:
         """
         change = self._editor(by, base).edited(code or {}, params=params or {}, remove=names_of(remove))
         self._connection.check_packages(self.id, new_packages(self._dag_of(base), change))
-        return self.propose(change, by=by, reason=reason, in_reply_to=in_reply_to)
+        return self.propose(change, by=by, reason=reason, in_reply_to=in_reply_to, title=title)
 
     def _dag_of(self, base: int | None) -> Dag:
         return self.dag if base is None else self.view.version(base).dag
@@ -798,6 +814,7 @@ class Run:
         *,
         in_reply_to: ProposalHandle | str = "",
         base: int | None = None,
+        title: str = "",
     ) -> ProposalHandle:
         """Propose new parameter values. A finished node runs again, with all nodes that depend on it.
 
@@ -809,6 +826,7 @@ class Run:
             in_reply_to: An earlier proposal of the same proposer that this one replaces.
             base: The version that the proposer has read. If a later one has changed the same node, the proposal is
                 CONFLICTED. Defaults to the latest version.
+            title: The heading of its card.
 
         Raises:
             UnboundParameter: If the node's function has no such parameter.
@@ -821,7 +839,9 @@ class Run:
         spec = with_params(dag.nodes[name], params)
         running: Running = "refuse" if spec.effects else "restart"  # side effects must not be cut off unasked
         change = Changeset.on(dag).replace_node(name, spec, running=running, finished="rerun")
-        return self.propose(change, by=by, reason=reason or f"{name} with other parameters", in_reply_to=in_reply_to)
+        return self.propose(
+            change, by=by, reason=reason or f"{name} with other parameters", in_reply_to=in_reply_to, title=title
+        )
 
     def remove(
         self,
@@ -831,6 +851,7 @@ class Run:
         reason: str = "",
         in_reply_to: ProposalHandle | str = "",
         base: int | None = None,
+        title: str = "",
     ) -> ProposalHandle:
         """Propose to remove nodes, even running or finished ones. Earlier versions keep them, with their results.
 
@@ -842,6 +863,7 @@ class Run:
             in_reply_to: An earlier proposal of the same proposer that this one replaces.
             base: The version that the proposer has read. If a later one has changed the same node, the proposal is
                 CONFLICTED. Defaults to the latest version.
+            title: The heading of its card.
 
         Raises:
             UnknownNode: If the run has no such node.
@@ -852,7 +874,7 @@ class Run:
         dag = self._dag_of(base)
         names = sorted({self._known(given, dag) for given in (node, *more)})
         reason = reason or f"without {first_few(names, 5)}"
-        return self.propose(removal(dag, names), by=by, reason=reason, in_reply_to=in_reply_to)
+        return self.propose(removal(dag, names), by=by, reason=reason, in_reply_to=in_reply_to, title=title)
 
     # -- studies
 
@@ -950,6 +972,7 @@ class Run:
         reason: str = "",
         *,
         in_reply_to: ProposalHandle | str = "",
+        title: str = "",
     ) -> ProposalHandle:
         """Propose to run a failed or cancelled node again. A map repeats only the items that have no result.
 
@@ -958,15 +981,16 @@ class Run:
             by: The proposer. Defaults to the lab's owner.
             reason: Why it should run again.
             in_reply_to: An earlier proposal of the same proposer that this one replaces.
+            title: The heading of its card.
 
         Raises:
             UnknownNode: If the run has no such node.
         """
         name = None if node is None else self._known(node)
-        return self._run_again(by, other_results.retried(self.state, name), reason or "once more", in_reply_to)
+        return self._run_again(by, other_results.retried(self.state, name), reason or "once more", in_reply_to, title)
 
     def _run_again(
-        self, by: Agent | str | None, change: Changeset, reason: str, in_reply_to: ProposalHandle | str
+        self, by: Agent | str | None, change: Changeset, reason: str, in_reply_to: ProposalHandle | str, title: str
     ) -> ProposalHandle:
         """Propose a retry or a rerun. The owner's also takes API keys and code that were corrected after a failure."""
         connection = self._connection
@@ -975,7 +999,7 @@ class Run:
             if (graph := live_graph_of(connection, self.id)) is not None:
                 change = with_held_code(state, change, graph.held_code.values(), connection.shipping)
             change = with_corrected_keys(state, change, connection.shipping)
-        return self.proposed(by, change, reason, in_reply_to=in_reply_to)
+        return self.proposed(by, change, reason, in_reply_to=in_reply_to, title=title)
 
     def rerun(
         self,
@@ -986,6 +1010,7 @@ class Run:
         items: Iterable[Any] | None = None,
         actions: bool = False,
         in_reply_to: ProposalHandle | str = "",
+        title: str = "",
     ) -> ProposalHandle:
         """Propose to run a finished node again. Downstream results are kept and marked stale.
 
@@ -999,6 +1024,7 @@ class Run:
             actions: Whether finished actions run again, with new keys and votes. Under every policy, a person has to
                 propose or approve that.
             in_reply_to: An earlier proposal of the same proposer that this one replaces.
+            title: The heading of its card.
 
         Raises:
             UnknownNode: If the run has no such node.
@@ -1013,10 +1039,15 @@ class Run:
         name, view = self._known(node), self.view
         chosen = () if items is None else step_reader(view).passes(name).to_rerun(items)
         change = other_results.rerun_from_scratch(view.state, name, chosen, actions=actions)
-        return self._run_again(by, change, reason, in_reply_to)
+        return self._run_again(by, change, reason, in_reply_to, title)
 
     def run_stale(
-        self, by: Agent | str | None = None, reason: str = "", *, in_reply_to: ProposalHandle | str = ""
+        self,
+        by: Agent | str | None = None,
+        reason: str = "",
+        *,
+        in_reply_to: ProposalHandle | str = "",
+        title: str = "",
     ) -> ProposalHandle:
         """Propose to run all `stale` nodes again, with the nodes that depend on them.
 
@@ -1024,9 +1055,10 @@ class Run:
             by: The proposer. Defaults to the lab's owner.
             reason: Why they should run again.
             in_reply_to: An earlier proposal of the same proposer that this one replaces.
+            title: The heading of its card.
         """
         change = other_results.rerun_stale(self._checked())
-        return self._run_again(by, change, reason or "their results are stale", in_reply_to)
+        return self._run_again(by, change, reason or "their results are stale", in_reply_to, title)
 
     def set_result(
         self,
@@ -1036,6 +1068,7 @@ class Run:
         by: Agent | str | None = None,
         *,
         in_reply_to: ProposalHandle | str = "",
+        title: str = "",
     ) -> ProposalHandle:
         """Propose a value as a node's result. It is marked as set by hand, and is never reused from the cache.
 
@@ -1045,6 +1078,7 @@ class Run:
             reason: Why the value is right.
             by: The proposer. Defaults to the lab's owner.
             in_reply_to: An earlier proposal of the same proposer that this one replaces.
+            title: The heading of its card.
 
         Raises:
             SchemaError: If the node's `out_model` refuses the value, or if it cannot be stored.
@@ -1058,11 +1092,21 @@ class Run:
         kept = shipping.keep(value)
         text = "" if kept.codec == "json" and kept.inline is not None else whole_value(value)
         return self.proposed(
-            by, other_results.set_by_hand(self.state, name, kept, who, reason, text), reason, in_reply_to=in_reply_to
+            by,
+            other_results.set_by_hand(self.state, name, kept, who, reason, text),
+            reason,
+            in_reply_to=in_reply_to,
+            title=title,
         )
 
     def revert(
-        self, to: int, by: Agent | str | None = None, reason: str = "", *, in_reply_to: ProposalHandle | str = ""
+        self,
+        to: int,
+        by: Agent | str | None = None,
+        reason: str = "",
+        *,
+        in_reply_to: ProposalHandle | str = "",
+        title: str = "",
     ) -> ProposalHandle:
         """Propose to go back to a version: to its graph, and to the results that it had.
 
@@ -1073,15 +1117,16 @@ class Run:
             by: The proposer. Defaults to the lab's owner.
             reason: Why the run should go back.
             in_reply_to: An earlier proposal of the same proposer that this one replaces.
+            title: Defaults to "Back to v2", with the number of the version.
 
         Example:
             >>> run.revert(to=2).wait()
         """
         with suppress(TimeoutError):  # for example if the disk is full: nodes whose results cannot be stored run again
             self.feed.wait(lambda state: not other_results.unstored(state, to), STORED_WITHIN)
-        return self.proposed(
-            by, other_results.reverted(self.state, to), reason or f"back to v{to}", in_reply_to=in_reply_to
-        )
+        change = other_results.reverted(self.state, to)
+        reason, title = reason or f"back to v{to}", title or f"Back to v{to}"
+        return self.proposed(by, change, reason, in_reply_to=in_reply_to, title=title)
 
     # -- where and whether it runs
 
@@ -1569,12 +1614,15 @@ class Run:
         reason: str,
         *,
         in_reply_to: ProposalHandle | str = "",
+        title: str = "",
         **how: Unpack[ProposalOptions],
     ) -> ProposalHandle:
         """Propose a changeset whose code is already stored.
 
         :meta private:"""
-        return submit(self._connection, self.id, changeset, by=by, reason=reason, in_reply_to=in_reply_to, **how)
+        return submit(
+            self._connection, self.id, changeset, by=by, reason=reason, in_reply_to=in_reply_to, title=title, **how
+        )
 
     @property
     def recent_calls(self) -> CallList:

@@ -21,6 +21,7 @@ from hexdag_lab.core.base.codec import record
 from hexdag_lab.core.base.errors import DagError, HexdagError, NoRetry, SchemaError
 from hexdag_lab.core.base.field_types import brief, builtin, checked_as, encodable
 from hexdag_lab.core.base.limits import long_reason
+from hexdag_lab.core.base.titles import as_title
 from hexdag_lab.core.dag.changeset import Changeset, NodeChange
 from hexdag_lab.core.dag.code.source.capture import source_of_node
 from hexdag_lab.core.dag.code.source.definitions import Definition
@@ -252,6 +253,7 @@ class RunContext:
         key: str | None = None,
         priority: int = 0,
         in_reply_to: Proposed | str = "",
+        title: str = "",
     ) -> Proposed:
         """Propose a change of the graph.
 
@@ -262,6 +264,7 @@ class RunContext:
                 are numbered, and a later attempt that makes the same change finds the earlier proposal.
             priority: The order in queue and inbox, from -100 to 100, higher first.
             in_reply_to: An earlier proposal of the node that this one replaces.
+            title: The heading of its card, in one line.
 
         Returns:
             The proposal, for `wait_for`.
@@ -283,6 +286,7 @@ class RunContext:
         why = encodable(checked_as(str, reason or changeset.reason or "", "the reason of a proposal"))
         if (refused := long_reason(why)) is not None:
             raise refused
+        title = as_title(title or changeset.title)
         priority, name = checked_as(int, priority, "priority"), _key(key)
         old = in_reply_to.id if isinstance(in_reply_to, Proposed) else in_reply_to or changeset.in_reply_to
         old = encodable(checked_as(str, old, "in_reply_to"))
@@ -304,7 +308,7 @@ class RunContext:
                 priority = max(-100, min(priority, 100))
             by, node = self.task.proposer, self.task.node
             message = Propose(time.time(), id_, shipped, by, why, priority, in_reply_to=old, cause=node, node=node)
-            self._send(replace(message, portable=portable_digest(as_made)))
+            self._send(replace(message, portable=portable_digest(as_made), title=title))
         return Proposed(id_, decided)
 
     def _own_definitions(self) -> tuple[Definition, ...]:

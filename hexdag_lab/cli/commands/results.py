@@ -34,13 +34,13 @@ def add(commands: Commands) -> None:
         ("retry", _retry, "retry a failed node, or all failed nodes", ("node?",)),
         (
             "rerun",
-            lambda run, o: run.rerun(o.node, o.by, o.reason, items=o.items, actions=o.actions),
+            lambda run, o: run.rerun(o.node, o.by, o.reason, items=o.items, actions=o.actions, title=o.title),
             "rerun a finished node",
             ("node",),
         ),
         (
             "run-stale",
-            lambda run, o: run.run_stale(o.by, o.reason),
+            lambda run, o: run.run_stale(o.by, o.reason, title=o.title),
             "rerun the nodes whose results are older than their code or inputs",
             (),
         ),
@@ -52,7 +52,7 @@ def add(commands: Commands) -> None:
         ),
         (
             "revert",
-            lambda run, o: run.revert(o.version, o.by, o.reason),
+            lambda run, o: run.revert(o.version, o.by, o.reason, title=o.title),
             "go back to the graph and the results of a version",
             ("version",),
         ),
@@ -67,6 +67,7 @@ def add(commands: Commands) -> None:
             command.add_argument("--items", nargs="+", metavar="ITEM", help="only these positions or keys of a map")
             command.add_argument("--actions", action="store_true", help="also repeat the actions that have finished")
         command.add_argument("--reason", default="", help="why")
+        command.add_argument("--title", default="", help="the heading of its card")
         command.add_argument("--by", default=None, help="the agent who proposes it; default: your login name")
         command.add_argument("--pool", default="dask", help='where it runs if no process leads the lab; "inline": here')
     compare = commands.add("compare", _compare, "show what differs between two versions, two nodes or two runs", "run")
@@ -85,7 +86,7 @@ def _set_result(run: Run, options: argparse.Namespace) -> ProposalHandle:
     value = options.value
     with suppress(ValueError):
         value = json.loads(value)
-    return run.set_result(options.node, value, options.reason, options.by)
+    return run.set_result(options.node, value, options.reason, options.by, title=options.title)
 
 
 def _propose(change: Callable[[Run, argparse.Namespace], ProposalHandle], options: argparse.Namespace) -> int:

@@ -23,6 +23,7 @@ from hexdag_lab.core.base.canon import digest, hash_of
 from hexdag_lab.core.base.codec import decode, encode, record, register
 from hexdag_lab.core.base.errors import CycleError, DagError, SchemaError, TypeMismatch, UnboundParameter
 from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.titles import as_title
 from hexdag_lab.core.base.wording import counted, first_few
 
 from .code.source.definitions import NodeSource, SourceTable, sources_in
@@ -127,6 +128,7 @@ class Changeset:
         edges: The net change of each edge, by (upstream, downstream).
         handling: What happens to each replaced or removed node that is running or finished.
         reason: The reason given for a proposal that is made from it.
+        title: The title of such a proposal.
         in_reply_to: The earlier proposal that such a proposal replaces.
         target: The graph after the change; None if the changeset was read from text.
         results: The `Outcome` that a node gets without running, by name. With None, the node runs again.
@@ -145,6 +147,7 @@ class Changeset:
     results: Mapping[str, Any] = field(default_factory=FrozenDict)
     # of the run: name -> `ValueRef`, or None
     inputs: Mapping[str, Any] = field(default_factory=FrozenDict, kw_only=True)
+    title: str = field(default="", compare=False, kw_only=True)
     _digest: bytes = field(default=b"", init=False, repr=False)  # computed on first use
     _onto: Dag | None = field(default=None, init=False, repr=False)  # the graph object that `rebase` made `target` from
 
@@ -277,17 +280,18 @@ class Changeset:
         """
         return replace(self, results=FrozenDict({**self.results, **results}))
 
-    def because(self, reason: str, in_reply_to: str = "") -> Changeset:
+    def because(self, reason: str, in_reply_to: str = "", *, title: str = "") -> Changeset:
         """Give the change a reason, for the proposal that is made when an agent's `on_event` returns it.
 
         Args:
             reason: The reason that voters read.
             in_reply_to: The id of an earlier proposal of the same agent that this one replaces.
+            title: The heading of its card, in one line. Without one, the change keeps the title that it has.
 
         Example:
             >>> context.change().add_node(refine).because("the error is still high")
         """
-        return replace(self, reason=reason, in_reply_to=in_reply_to)
+        return replace(self, reason=reason, in_reply_to=in_reply_to, title=as_title(title) or self.title)
 
     # -- properties
 
@@ -371,7 +375,7 @@ class Changeset:
         return hash(self.digest)
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return partial(Changeset, inputs=self.inputs), (
+        return partial(Changeset, inputs=self.inputs, title=self.title), (
             self.base,
             self.nodes,
             self.edges,

@@ -6,6 +6,7 @@ seconds.
 
 from __future__ import annotations
 
+from dataclasses import field
 from fractions import Fraction
 from typing import Any, Literal
 
@@ -250,6 +251,7 @@ class Propose(_Sent):
     portable     of a node's change: the digest by which a study knows it again
     turn         the id of the turn that it answers
     back_to      the version that it goes back to, if it is the revert that a verdict "worse" offers
+    title        its heading in the proposer's words, as `as_title` returns it
     """
 
     id: str
@@ -269,6 +271,7 @@ class Propose(_Sent):
     portable: bytes = b""
     turn: int = 0
     back_to: int = 0
+    title: str = field(default="", kw_only=True)
 
 
 @record

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
+from dataclasses import field, replace
 from enum import StrEnum
 from fractions import Fraction
 from typing import NamedTuple
@@ -317,6 +317,7 @@ class Proposal:
                  Both are empty in the journals of releases that did not record them
     broken_cases  how many past cases its test had broken when voters rejected it
     back_to      the version that it goes back to, if it is the revert that a verdict "worse" offers
+    title        its heading in the proposer's words; empty if none was given. `title_of` has one for every proposal
     replaced_by  the request that asks for its call again, with a message that came before the action began. The state
                  stays APPLIED if it had been approved, but that yes has started nothing
     """
@@ -374,6 +375,7 @@ class Proposal:
     replaced_by: str = ""
     broken_cases: int = 0
     back_to: int = 0
+    title: str = field(default="", kw_only=True)
 
     @property
     def touches_approve(self) -> bool:

@@ -367,9 +367,16 @@ class SharedDraft:
     # -- leaving
 
     def submit(
-        self, run: Run | None = None, by: Agent | str | None = None, reason: str = "", *,
-        choices: Sequence[Resolution] = (), running: Running = "refuse", finished: Finished = "refuse",
-    ) -> ProposalHandle:  # fmt: skip
+        self,
+        run: Run | None = None,
+        by: Agent | str | None = None,
+        reason: str = "",
+        *,
+        choices: Sequence[Resolution] = (),
+        running: Running = "refuse",
+        finished: Finished = "refuse",
+        title: str = "",
+    ) -> ProposalHandle:
         """Propose all changes since the draft began to a run.
 
         Args:
@@ -380,6 +387,7 @@ class SharedDraft:
                 proposal is applied; otherwise the conflicts stay open. Without them, conflicts must be settled first.
             running: What happens to a replaced node that is running, as in `Changeset.replace_node`.
             finished: What happens to a replaced node that has finished.
+            title: The heading of its card.
 
         Returns:
             The proposal.
@@ -394,7 +402,7 @@ class SharedDraft:
         for choice in choices:
             _given(choice, Resolution, "one of draft.choices(conflict)")
         change = _handled(self._change(choices, target.feed.state.dag), target, Handling(running, finished))
-        proposal = target.propose(change, by=by, reason=reason or f"draft {self.name}")
+        proposal = target.propose(change, by=by, reason=reason or f"draft {self.name}", title=title)
         if choices:
             with self._lock:
                 question = OpenChoices(proposal, tuple(choices), name_of(by or self._connection.owner))

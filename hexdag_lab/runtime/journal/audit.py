@@ -465,7 +465,7 @@ class _Audit:
         )  # the journal has the priority that the role allows
         m = ms.Propose(
             p.at, p.id, sent, p.by, p.reason, priority, p.apply_from, p.raises, p.in_reply_to, proof=p.proof,
-            steers=p.steers, notebook=p.notebook or "", node=p.node or "", fix=p.fix, back_to=p.back_to,
+            steers=p.steers, notebook=p.notebook or "", node=p.node or "", fix=p.fix, back_to=p.back_to, title=p.title,
         )  # fmt: skip
         asks = p.by == ASKER and p.kind in ("budget", "tool_call") and p.proof is None
         if p.evidence is not None:

@@ -211,7 +211,7 @@ class ProposalView:
 
     @property
     def title(self) -> str:
-        """What it changes, in one line. A study's proposal says it in the words of its experiments' reasons."""
+        """The title that its proposer gave, which nobody has checked, or else what it changes, in one line."""
         return title_of(self._state, self._proposal)
 
     @property

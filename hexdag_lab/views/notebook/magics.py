@@ -111,7 +111,8 @@ class Magics:
             change = self._made(run, cell)
         if change is None:
             return None
-        self._names()[CHANGE] = change = change.because(asked.reason) if asked.reason else change
+        change = change.because(asked.reason) if asked.reason else change
+        self._names()[CHANGE] = change = change.because(change.reason, change.in_reply_to, title=asked.title)
         return _asked(run, change, asked.by, asked.yes)
 
     def _made(self, run: Run, cell: str) -> Changeset | None:
@@ -247,7 +248,7 @@ def _why(lab: Lab, name: str) -> Iterator[str]:
 # -- %%propose
 
 _LAST = "_hexdag_change"
-_OPTION = r"""--(?:by?|r(?:un?)?|a(?:sk?)?)[\s=]+(?:"[^"]*"|'[^']*'|[^\s"']+)|--y(?:es?)?"""
+_OPTION = r"""--(?:by?|r(?:un?)?|a(?:sk?)?|title)[\s=]+(?:"[^"]*"|'[^']*'|[^\s"']+)|--y(?:es?)?"""
 #: Options stand before or after the reason, which is taken as it is. An unknown option at the start is an error.
 _OPTIONS_AND_REASON = re.compile(
     rf"(?P<before>(?:(?:{_OPTION}|--[\w-]+)(?:\s+|$))*)(?P<reason>.*?)(?P<after>(?:\s+(?:{_OPTION}))*)", re.DOTALL
@@ -260,6 +261,7 @@ def _proposal_of(line: str) -> Any:
     parser.add_argument("--by", default=None)
     parser.add_argument("--run", default=None)
     parser.add_argument("--ask", default=None)
+    parser.add_argument("--title", default="")
     parser.add_argument("--yes", action="store_true")
     parts = _OPTIONS_AND_REASON.fullmatch(line.strip())
     assert parts is not None  # the reason matches any text
@@ -271,7 +273,8 @@ def _proposal_of(line: str) -> Any:
 
 class _Words(argparse.ArgumentParser):
     def error(self, message: str) -> Any:
-        raise UsageError(f"%%propose: {message}; %%propose [--by AGENT] [--run RUN] [--ask AGENT] [--yes] [REASON …]")
+        usage = "%%propose [--by AGENT] [--run RUN] [--ask AGENT] [--title TEXT] [--yes] [REASON …]"
+        raise UsageError(f"%%propose: {message}; {usage}")
 
 
 def _keeping_last(cell: str) -> str:

@@ -19,12 +19,12 @@ MAX_TITLE_LENGTH = 72  #: the first line of a commit message
 
 
 def title_of(state: RunState, proposal: Proposal) -> str:
-    """Return what a proposal changes. That of a study says what its experiments have recorded."""
-    return _capitalize(change_in_words(state, proposal))
+    """Return the title that its proposer gave, or else what it changes. A study's is what its experiments recorded."""
+    return proposal.title or _capitalize(change_in_words(state, proposal))
 
 
 def change_in_words(state: RunState, proposal: Proposal) -> str:
-    """Return the title of a proposal, without making a sentence of it."""
+    """Return what a proposal changes, whatever title it was given, without making a sentence of it."""
     if proposal.evidence is None:
         return safe_line(proposal.action)
     steps = proposal.evidence.steps

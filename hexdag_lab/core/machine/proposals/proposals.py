@@ -10,6 +10,7 @@ from dataclasses import fields, replace
 
 from hexdag_lab.core.base.errors import AlreadyDecided, NotAllowed, Refused, StaleBase
 from hexdag_lab.core.base.limits import large_graph, long_reason, many_open
+from hexdag_lab.core.base.titles import unfit_title
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.budget.limits import counts_dollars
@@ -90,7 +91,7 @@ def propose(step: Step, m: ms.Propose) -> None:
         raises=m.raises, in_reply_to=m.in_reply_to, depth=_depth(state, m), checked=state.version,
         proof=m.proof, steers=m.steers, idle_at=state.version if idle else 0, notebook=m.notebook, node=m.node,
         fix=m.fix, portable=m.portable, in_dollars=m.raises is not None and counts_dollars(state),
-        shown_cases=cases_shown_to(state, m.by), back_to=m.back_to,
+        shown_cases=cases_shown_to(state, m.by), back_to=m.back_to, title=m.title,
     )  # fmt: skip
     ended = m.steers is None and (idle or state.ending is not None)
     wakes = not seat.human and (ended or m.cause == REST)
@@ -180,7 +181,8 @@ def _unfit(state: RunState, m: ms.Propose) -> Refused | None:
     if m.turn and state.discussion.open_turn(m.turn, m.by) is None:
         return AlreadyDecided(f"the turn of {m.by} is over", rule="decided", fix="wait for the next one")
     size = len(state.dag) + len(m.changeset.added) - len(m.changeset.removed)
-    if (beyond := long_reason(m.reason) or many_open(state.open_changes) or large_graph(size)) is not None:
+    beyond = long_reason(m.reason) or unfit_title(m.title) or many_open(state.open_changes) or large_graph(size)
+    if beyond is not None:
         return beyond
     if (m.changeset.results or m.changeset.inputs) and (text := forged(state, m.changeset, m.by)):
         return NotAllowed(text, rule="result", fix="run.set_result(node, value) as a person, or run.revert(to=…)")

@@ -69,7 +69,9 @@ def is_copy(state: RunState, new: Proposal) -> bool:
     if old is None or old.state is not ProposalState.EXPIRED or new.id != renewal_id(old.id):
         return False
     change = old.changeset.rebase(state.dag) if old.changes_graph else old.changeset
-    asked = [(p.by, p.reason, p.apply_from, p.raises, p.steers, p.call, p.notebook, p.node) for p in (old, new)]
+    asked = [
+        (p.by, p.title, p.reason, p.apply_from, p.raises, p.steers, p.call, p.notebook, p.node) for p in (old, new)
+    ]
     return asked[0] == asked[1] and not isinstance(change, Conflict) and change.digest == new.changeset.digest
 
 
@@ -118,6 +120,7 @@ def _copy(state: RunState, old: Proposal, now: float) -> Proposal:
         renews=old.id,
         notebook=old.notebook,
         node=old.node,
+        title=old.title,
     )
 
 

@@ -7,7 +7,8 @@ A signature is Ed25519 over canonical JSON (RFC 8785). A ballot has these fields
 
 - `type`: "hexdag-lab ballot 1".
 - `run`, `origin`: the run's id, and a hash of its start, because two labs can both have a `run-1`.
-- `proposal`, `digest`: the proposal's id, and a hash of what voters see: proposer, reason, change, code and lost work.
+- `proposal`, `digest`: the proposal's id, and a hash of what voters see: proposer, title, reason, change, code and
+  lost work.
 - `agent`, `role`: the voter.
 - `choice`, `reason`, `via`: the vote; also `most_lost`, `most_cost`, `nodes`, `in_bulk` and `for_all`, if used.
 - `arguments`: those that the voter has corrected in a call, as JSON text, if any.
@@ -74,6 +75,7 @@ def claims(state: RunState, m: Signable) -> Claims:
         asked |= {"in_reply_to": m.in_reply_to} if m.in_reply_to else {}
         asked |= {"notebook": m.notebook} if m.notebook else {}
         asked |= {"back_to": str(m.back_to)} if m.back_to else {}
+        asked |= {"title": m.title} if m.title else {}
         asked |= {"node": m.node} if m.node else {}
         asked |= {} if m.fix is None else {"fix": hash_of(signable(m.fix)).hex()}
         return {"type": PROPOSAL, **who, "proposal": m.id, "reason": m.reason, "priority": m.priority, **text, **asked}
@@ -124,7 +126,8 @@ def voted_on(proposal: Proposal) -> str:
     call = None if proposal.call is None else replace(proposal.call, speaker="")
     shown = (proposal.raises, proposal.steers, proposal.evidence, proposal.fix, call)
     asked = [signable(ask) for ask in shown if ask is not None]
-    return hash_of((proposal.id, proposal.by, proposal.reason, effect, *asked)).hex()
+    title = [proposal.title] if proposal.title else []  # so that older signatures still match
+    return hash_of((proposal.id, proposal.by, proposal.reason, effect, *asked, *title)).hex()
 
 
 def refused(state: RunState, m: Signable, at: float) -> Refused | None:
