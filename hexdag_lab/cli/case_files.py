@@ -44,12 +44,14 @@ def read_cases(
     sheet: str | None = None,
     known: Collection[str] = (),
     exact_keys: bool = False,
+    exact_rows: bool = False,
 ) -> dict[str, Any]:
     """Return the records of a file by their keys. Raises `SchemaError`, which names the line.
 
-    `known` has the queue's keys. With `exact_keys`, no key is suspected of being a spreadsheet's work."""
+    `known` has the queue's keys. With `exact_keys`, no key is suspected of being a spreadsheet's work.
+    With `exact_rows`, no row is suspected of being shifted or cut off."""
     try:
-        records, is_table = _read_records(path, key, encoding, sheet)
+        records, is_table = _read_records(path, key, encoding, sheet, exact_rows=exact_rows)
         if is_table and not exact_keys:
             _check_summaries(records, key, known)
         places = list(records)
@@ -62,18 +64,18 @@ def read_cases(
 
 
 def _read_records(
-    path: Path, key: Sequence[str], encoding: str | None, sheet: str | None
+    path: Path, key: Sequence[str], encoding: str | None, sheet: str | None, *, exact_rows: bool
 ) -> tuple[PlacedRecords, bool]:
     """Return the records of a file, and whether it is a table."""
     data = read_bytes(path)
     if data.startswith(_ZIP):
-        return _sheet_records(read_sheets(data, sheet), key), True
+        return _sheet_records(read_sheets(data, sheet), key, exact_rows=exact_rows), True
     text = re.sub(r"\r\n?", "\n", _decode(data, encoding))
     if sheet is not None:
         raise SchemaError("it is no workbook; leave out --sheet")
     if path.suffix.lower() in (".json", ".jsonl", ".ndjson") or _JSON_START.match(text):
         return _json_records(text, key), False
-    return _csv_records(text, key), True
+    return _csv_records(text, key, exact_rows=exact_rows), True
 
 
 def _check_summaries(records: PlacedRecords, key: Sequence[str], known: Collection[str]) -> None:
@@ -174,7 +176,7 @@ def _parse_json(text: str, first_line: int) -> Any:
         raise SchemaError(f"line {first_line} has a number with too many digits; put quotes around it") from None
 
 
-def _sheet_records(sheets: Mapping[str, list[TableRow]], key: Sequence[str]) -> PlacedRecords:
+def _sheet_records(sheets: Mapping[str, list[TableRow]], key: Sequence[str], *, exact_rows: bool) -> PlacedRecords:
     """Read the one sheet that has the key's columns."""
     tables = {}
     for name, all_rows in sheets.items():
@@ -187,10 +189,10 @@ def _sheet_records(sheets: Mapping[str, list[TableRow]], key: Sequence[str]) -> 
         names = first_few(list(map(repr, tables)), MAX_NAMED)
         raise SchemaError(f"the sheets {names} all have the column {key[0]!r}; choose one with --sheet")
     header, rows = tables.popitem()[1]
-    return table_records(header, rows, key)
+    return table_records(header, rows, key, exact_rows=exact_rows)
 
 
-def _csv_records(text: str, key: Sequence[str]) -> PlacedRecords:
+def _csv_records(text: str, key: Sequence[str], *, exact_rows: bool) -> PlacedRecords:
     """The key's name tells the separator, and where a title ends."""
     if not text.strip():
         return {}
@@ -202,7 +204,7 @@ def _csv_records(text: str, key: Sequence[str]) -> PlacedRecords:
         with suppress(SchemaError):  # with the wrong separator, quotes seem misplaced
             header = find_header(rows, key)
         if header is not None:
-            return table_records(header, rows, key)
+            return table_records(header, rows, key, exact_rows=exact_rows)
     raise SchemaError(f"{_no_header(key)}, and it begins {brief(text.strip().splitlines()[0])}")
 
 

@@ -23,6 +23,7 @@ _LONG_TOTAL = re.compile(rf"({TOTAL.pattern})\W*(\d.*|\(.*|amount|due|all|eur|us
 _NUMBER = re.compile(r"[-+]?[$€£]? ?\d[\d.,' ]*[$€£]?")
 _AMOUNT_NAME = re.compile(r"amount|price|total|sum|cost|value|fee|tax|refund|betrag|preis|qty|quantity", re.IGNORECASE)
 _SPLIT_AMOUNT = re.compile(r"\D{0,2}\d{1,3},\d\d|\D{0,2}\d{1,3},\d{3}(\.\d+)?")
+_OR_EXACT_ROWS = "If the row is right as it stands, pass --exact-rows"
 
 
 class TableRow(NamedTuple):
@@ -52,36 +53,41 @@ def _column_names(cells: list[str], key: Sequence[str]) -> list[str]:
     return [in_other_case.get(name.casefold(), name) for name in names]
 
 
-def table_records(header: list[str], below: Iterator[TableRow], key: Sequence[str]) -> dict[str, dict[str, str]]:
-    """Return the record of each row by its place. Raises `SchemaError`."""
+def table_records(
+    header: list[str], below: Iterator[TableRow], key: Sequence[str], *, exact_rows: bool = False
+) -> dict[str, dict[str, str]]:
+    """Return the record of each row by its place. Raises `SchemaError`.
+
+    With `exact_rows`, a row may have any number of cells. A surplus value gets a name such as "column 6"."""
     if doubled := [name for name, count in Counter(header).items() if name and count > 1]:
         raise SchemaError(f"two columns are named {doubled[0]!r}; rename one of them")
     rows = [row for row in below if _column_names(row.cells, key) != header]  # several exports may be joined
     records = {}
     for row in rows:
-        _check_cells(header, row)
+        if row.problem:
+            raise SchemaError(row.problem)
+        if not exact_rows:
+            _check_cells(header, row)
         columns = enumerate(zip_longest(header, row.cells, fillvalue=""), start=1)
         records[row.place] = {name or f"column {n}": cell for n, (name, cell) in columns if name or cell.strip()}
-    if rows and rows[0].text:
+    if rows and rows[0].text and not exact_rows:
         _check_shifts(header, rows, key)
         _check_end(header, rows)
     return records
 
 
 def _check_cells(header: list[str], row: TableRow) -> None:
-    if row.problem:
-        raise SchemaError(row.problem)
     if row.text and len(row.cells) == 1 < len(header):  # a footer would become a case
-        raise SchemaError(f"{row.place} has only one cell, {brief(row.cells[0])}; complete that line, or delete it")
+        problem = f"{row.place} has only one cell, {brief(row.cells[0])}"
+        raise SchemaError(f"{problem}; complete that line, or delete it. {_OR_EXACT_ROWS}")
     if any(cell.strip() for cell in row.cells[len(header) :]):
         raise _surplus_cells(header, row)
 
 
 def _surplus_cells(header: list[str], row: TableRow) -> SchemaError:
     fix = "put quotes around a text or a number that contains the separator" if row.text else "name each column"
-    if not row.cells[-1].strip():
-        fix += ", or, if no cell has shifted, delete the separator at the end of the line"
-    return SchemaError(f"{row.place} has {len(row.cells)} cells, but the header has {len(header)}; {fix}")
+    problem = f"{row.place} has {len(row.cells)} cells, but the header has {len(header)}"
+    return SchemaError(f"{problem}; {fix}. {_OR_EXACT_ROWS}")
 
 
 def _check_shifts(header: list[str], rows: list[TableRow], key: Sequence[str]) -> None:
@@ -94,16 +100,41 @@ def _check_shifts(header: list[str], rows: list[TableRow], key: Sequence[str]) -
     widths = Counter(max(len(row.cells), len(header)) for row in rows)
     usual = min(widths, key=lambda width: (-widths[width], width))
     usual_kinds = {_kinds(header, row, key) for row in rows if len(row.cells) <= usual}
+    last_column = _named_width(header) - 1
+    open_ended = {row.place for row in rows if not "".join(row.cells[last_column:]).strip()}
     for row in wide:
         kinds = _kinds(header, row, key)
+        # A shift ends in an empty cell only if the row's last value is empty, and no other row has such a gap.
+        if open_ended <= {row.place} and not _looks_split(header, row, is_unusual=kinds not in usual_kinds):
+            continue
         may_be_split = any(left == right and left in ("number", "text") for left, right in pairwise(kinds))
         if len(row.cells) > usual and (may_be_split or kinds not in usual_kinds):
             raise _surplus_cells(header, row)
 
 
+def _named_width(header: list[str]) -> int:
+    return max(count for count, name in enumerate(header, start=1) if name)
+
+
+def _looks_split(header: list[str], row: TableRow, *, is_unusual: bool) -> bool:
+    """Like `_has_split_value`, but for any separator. In an unusual row, an amount counts in any column."""
+    if _has_split_value(header, row):
+        return True
+    bare = _without_quoted(row)
+    separators = (each for each in ";|" if bare.count(each) == len(row.cells) - 1)
+    if any(0 < bare.count(f"{each} ") < bare.rstrip(each).count(each) for each in separators):
+        return True
+    pairs = (",".join(cells) for cells in pairwise(row.cells))
+    return is_unusual and any(pair in bare and _SPLIT_AMOUNT.fullmatch(pair) for pair in pairs)
+
+
+def _without_quoted(row: TableRow) -> str:
+    return re.sub(r'"[^"]*"', "x", row.text).rstrip()
+
+
 def _has_split_value(header: list[str], row: TableRow) -> bool:
     """Whether a row has a comma without quotes, as in 1,249.50 or in Smith, Ann."""
-    bare = re.sub(r'"[^"]*"', "x", row.text).rstrip()
+    bare = _without_quoted(row)
     if bare.count(",") != len(row.cells) - 1:  # the file has another separator
         return False
     if 0 < bare.count(", ") < bare.rstrip(",").count(","):
@@ -129,10 +160,19 @@ def _kind(cell: str) -> str:
 def _check_end(header: list[str], rows: list[TableRow]) -> None:
     """Refuse a last row that has no line break, and fewer cells than any other."""
     *others, last = rows
-    named = max(count for count, name in enumerate(header, start=1) if name)
-    if not last.text.endswith("\n") and len(last.cells) < min([named, *(len(row.cells) for row in others)]):
-        problem = f"{last.place} has {len(last.cells)} of {named} cells and no line break, so the file may be cut off"
-        raise SchemaError(f"{problem}; export it again, or, if that row is whole, end it with a line break")
+    named = _named_width(header)
+    shortest = min([named, *(len(row.cells) for row in others)])
+    if last.text.endswith("\n") or len(last.cells) >= shortest:
+        return
+    if len(last.cells) == named - 1 and not _may_be_cut(last.cells[-1].strip()):
+        return  # people leave out an empty last cell
+    problem = f"{last.place} has {len(last.cells)} of {named} cells and no line break, so the file may be cut off"
+    raise SchemaError(f"{problem}; export it again. {_OR_EXACT_ROWS}")
+
+
+def _may_be_cut(cell: str) -> bool:
+    """A number that has lost digits still looks right. An empty cell means that the file ends with a separator."""
+    return not cell or cell[-1].isdigit() or _kind(cell) == "number"
 
 
 def summary_rows(records: dict[str, dict[str, str]], key: Sequence[str]) -> Iterator[str]:

@@ -18,6 +18,7 @@ from hexdag_lab.support.text_files import read_stdin
 
 HEADER = "id,date,amount,customer,note\n"
 ROWS = HEADER + "T1,2027-01-04,10.50,Ann,late\nT2,2027-01-05,20,Bo,\n"
+CITIES = "id,name,city\nA1,Ann,Paris\n"
 RECORDS = [{"id": "T1", "tags": ["a"]}, {"id": "T2", "tags": []}]
 
 
@@ -43,9 +44,52 @@ def read(tmp_path):
     ],
 )
 def test_a_shifted_or_cut_row_is_refused_until_the_advice_is_followed(read, text, problem, mistake, correction):
-    with pytest.raises(hx.SchemaError, match=problem):
+    with pytest.raises(hx.SchemaError, match=f"{problem}.*--exact-rows"):
         read(text)
     assert "T3" in read(text.replace(mistake, correction))
+    assert "T3" in read(text, exact_rows=True)
+
+
+@pytest.mark.parametrize("separator", ",;\t|")
+@pytest.mark.parametrize(
+    ("rows", "second"),
+    [
+        ("A2,Bob,Rome,\nA3,Cy,Oslo\n", ["Bob", "Rome"]),
+        ("A2,Bob,Rome,\nA3,Cy,Oslo,\nA4,Di,Bern\nA5,Ed,Graz", ["Bob", "Rome"]),
+        ("A2,,Rome,", ["", "Rome"]),
+        ("A2,Bob,,\n", ["Bob", ""]),
+        ("A2,Bob", ["Bob", ""]),
+    ],
+)
+def test_a_stray_separator_and_a_missing_last_cell_pass(read, rows, second, separator):
+    cases = read((CITIES + rows).replace(",", separator))
+    assert list(cases["A2"].values()) == ["A2", *second]
+
+
+@pytest.mark.parametrize(
+    ("text", "second"),
+    [
+        (CITIES + "A2,Li, Bob,\n", {"name": "Li", "city": "Bob"}),
+        (CITIES.replace(",", ";") + "A2;Li; Bob;\n", {"name": "Li", "city": "Bob"}),
+        (CITIES + "A2,1,249.50,\n", {"name": "1", "city": "249.50"}),
+        (CITIES + "A2,Bob,Rome,\nA3,Cy,\n", {"name": "Bob", "city": "Rome"}),
+        (CITIES + "A2,Bob,Rome,Italy\n", {"name": "Bob", "city": "Rome", "column 4": "Italy"}),
+        (CITIES + "A2,12.", {"name": "12.", "city": ""}),
+        (CITIES + "A2,2027-01-1", {"name": "2027-01-1", "city": ""}),
+        (CITIES + "A2,", {"name": "", "city": ""}),
+        (CITIES + "A2\n", {"name": "", "city": ""}),
+        ("id,name,city,note\nA1,Ann,Paris,late\nA2,Bob", {"name": "Bob", "city": "", "note": ""}),
+    ],
+)
+def test_any_other_odd_row_is_taken_only_with_exact_rows(read, text, second):
+    with pytest.raises(hx.SchemaError, match=r"line 3 .*--exact-rows"):
+        read(text)
+    assert read(text, exact_rows=True)["A2"] == {"id": "A2", **second}
+
+
+def test_exact_rows_still_refuses_a_row_of_totals(read):
+    with pytest.raises(hx.SchemaError, match="--exact-keys"):
+        read(ROWS + "Total,,30.50", exact_rows=True)
 
 
 @pytest.mark.parametrize(

@@ -85,6 +85,15 @@ def test_a_key_that_a_spreadsheet_has_made_needs_to_be_confirmed(restartable, co
     assert "2 cases added" in command(f"{add} --exact-keys")
 
 
+def test_a_row_that_may_be_cut_off_is_added_with_exact_rows(restartable, command, tmp_path):
+    restartable.lab.queue("desk", graph())
+    restartable.lab.close()
+    add = f"add desk cases.csv --key id --by {ME}"
+    (tmp_path / "cases.csv").write_text("id,amount,note\nT1,40,late\nT2,12")
+    assert "--exact-rows" in command(f"{add} --exact", code=2)  # a released abbreviation of --exact-keys
+    assert "2 cases added" in command(f"{add} --exact-rows")
+
+
 @pytest.mark.parametrize("depth", [600, 100_000])
 def test_an_expectation_that_is_too_deep_is_refused(restartable, command, depth):
     restartable.lab.queue("desk", graph()).add({"T1": 0}, done=True)

@@ -56,6 +56,8 @@ def add(commands: Commands) -> None:
     adding.add_argument("--sheet", metavar="NAME", help="that of a workbook; default: the one with the key's column")
     text = "accept a row that looks like totals, and 7 or 7.0 as new although the queue has 007"
     adding.add_argument("--exact-keys", action="store_true", help=text)
+    text = "accept a row with too many or too few cells, although it may be shifted or cut off"
+    adding.add_argument("--exact-rows", action="store_true", help=text)
     cases = commands.add("cases", _cases, "list the cases of a queue; show, retry or cancel some")
     cases.add_argument("queue", help=QUEUE)
     cases.add_argument("--search", default="", metavar="TEXT", help="only those with this text in a value or an error")
@@ -97,7 +99,13 @@ def _add(options: argparse.Namespace) -> None:
         path = Path(options.file)
         known = set(queue.cases)
         cases = read_cases(
-            path, options.key, options.encoding, sheet=options.sheet, known=known, exact_keys=options.exact_keys
+            path,
+            options.key,
+            options.encoding,
+            sheet=options.sheet,
+            known=known,
+            exact_keys=options.exact_keys,
+            exact_rows=options.exact_rows,
         )
         with _printing_warnings():
             new = queue.add(list(cases.values()), options.key, done=options.done, by=options.by)
