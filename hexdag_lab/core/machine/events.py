@@ -8,6 +8,7 @@ A new field needs a default, so that old journals still fold. `UNHOOKED` lists t
 
 from __future__ import annotations
 
+from dataclasses import field
 from fractions import Fraction
 
 from hexdag_lab.core.base.codec import record
@@ -376,12 +377,14 @@ class HooksSeen(Event):
 
     Attributes:
         broke: Whether the function itself failed, as opposed to a refusal of its proposal.
+        overlaps: Whether that call ran at the same time as one whose failure has been counted.
     """
 
     agent: str
     upto: int
     failure: str = ""
     broke: bool = False
+    overlaps: bool = field(default=False, kw_only=True)
 
 
 @record
@@ -424,9 +427,24 @@ class HoldAnswered(_OfHold):
 
 @record
 class HoldEnded(_OfHold):
-    """The nodes below a node no longer wait for an agent."""
+    """The nodes below a node no longer wait for an agent. `ran_out`: it has not answered in time."""
 
     why: str
+    ran_out: bool = field(default=False, kw_only=True)
+
+
+@record
+class HoldsPaused(Event):
+    """An agent waits until fewer agents are being called, so the time of its holds stands still."""
+
+    agent: str
+
+
+@record
+class HoldsResumed(Event):
+    """An agent is called after waiting, and has the whole time of its holds again."""
+
+    agent: str
 
 
 # -- The events about attempts: submitted, begun, ended, moved, waiting for a lock.
@@ -875,10 +893,15 @@ class ProposalRevised(Event):
 
 @record
 class BallotCast(Event):
-    """A voter has voted. The last ballot of each counts."""
+    """A voter has voted. The last ballot of each counts.
+
+    Attributes:
+        overlaps: For an absent agent, whether its call ran at the same time as one whose failure has been counted.
+    """
 
     proposal: str
     ballot: Ballot
+    overlaps: bool = field(default=False, repr=False, kw_only=True)
 
 
 @record
@@ -1030,7 +1053,7 @@ AnyEvent = (
     | ExperimentEnded | ExperimenterFailed | ExperimenterFinished | StudyEnded | ExperimentChosen | ExperimentProposed
     | EvaluationsDropped | ResultsPruned | ControlEnded | ExperimentDiscarded | ExperimenterPaused | StudyExtended
     | CaseJobChanged | CaseTestCharged | CaseTested | CaseTestEnded | CaseTestStarted
-    | HoldBegan | HoldAnswered | HoldEnded | TurnBegan | TurnEnded
+    | HoldBegan | HoldAnswered | HoldEnded | HoldsPaused | HoldsResumed | TurnBegan | TurnEnded
     | SpendingAllowed | SpendingExpected | SpendingHeld | TrialProgressed | VoterAdded
     | CallReferred | ChangeReferred | RequestReplaced | RulesChanged | VoteHandedOver
     | ToolPolicySet | RequestAnswered | EvaluationPlaced | CaseRated | CasesChecked | ChecksSet
@@ -1042,7 +1065,7 @@ AnyEvent = (
 
 #: internal bookkeeping: agents' hooks are not called for these
 UNHOOKED = (
-    CaseJobChanged, CaseTestCharged, CaseTested, OutcomeRecorded,
+    CaseJobChanged, CaseTestCharged, CaseTested, OutcomeRecorded, HoldsPaused, HoldsResumed,
     ShardChanged, SpendingAllowed, SpendingExpected, SpendingHeld, TrialProgressed, TurnBegan, TurnEnded,
     ActionAdopted, CasesMatched, ItemsReturned, KeysRenamed, MatchClosed, CaseRated, CasesChecked, ChecksSet,
     ActionsInherited, ActionsReleased, NodeParked, NodeUnparked, SlotAwaited, StepEnded, StepReached, StepsDropped,

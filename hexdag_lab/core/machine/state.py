@@ -91,7 +91,7 @@ class AgentHold(NamedTuple):
     """The nodes below `node` wait for an agent.
 
     event      the seq of the event that it has to answer;  proposals  those that it has made in answer
-    since      unix seconds from which its `seconds` count
+    since      unix seconds from which its `seconds` count;  is_paused  they do not, while the agent waits to be called
     """
 
     agent: str
@@ -100,6 +100,7 @@ class AgentHold(NamedTuple):
     since: float
     seconds: float
     proposals: tuple[str, ...] = ()
+    is_paused: bool = False
 
 
 class Ending(NamedTuple):
@@ -351,8 +352,8 @@ class RunState(NamedTuple):
         return self.hooks.get(hold.agent, 0) >= hold.event
 
     def due_of(self, hold: AgentHold) -> float | None:
-        """When a hold ends without an answer, in unix seconds; None while it waits for a decision."""
-        return None if self.is_under_review(hold) else hold.since + hold.seconds
+        """When a hold ends without an answer, in unix seconds; None while it is paused, or waits for a decision."""
+        return None if hold.is_paused or self.is_under_review(hold) else hold.since + hold.seconds
 
     def version_of(self, digest: bytes) -> Version | None:
         """The latest version with this content."""

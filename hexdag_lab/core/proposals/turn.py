@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from typing import Literal, NamedTuple
 
 from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.votes.ballot import Ballot
 
 from .proposal import Request
 
@@ -78,12 +79,16 @@ class Discussion(NamedTuple):
     """A run's goal, its turns in order, and the agents that have failed.
 
     woken_at  the latest version at which the run rested when a turn began
+    lapsed_holds  (node, agent) of the holds that have run out, until the agent is added again
+    reasons   proposal -> the ballots in which people have given a reason, also those that no longer count
     """
 
     goal: str = ""
     turns: tuple[AgentTurn, ...] = ()
     failures: FrozenDict[AgentFailure] = FrozenDict()
     woken_at: int = 0
+    lapsed_holds: frozenset[tuple[str, str]] = frozenset()
+    reasons: FrozenDict[tuple[Ballot, ...]] = FrozenDict()
 
     @property
     def open(self) -> list[AgentTurn]:

@@ -72,7 +72,7 @@ class Seat:
     """An agent's membership in a run.
 
     weight        its trust as an exact fraction
-    implicit      the lab's owner, added automatically: decides where the policy says "owner", else without weight
+    implicit      the lab's owner, added automatically: decides where the policy says "owner"; else only a no counts
     votes, hooks, answers  the SHA-256 of the stored code of its `vote`, `on_event` and `answer` functions; None if it
                   has none; "here" if the code could not be pickled, so that only the process that added it can call it
     key           the public part of its Ed25519 key (64 hexadecimal digits), which signs its ballots and proposals;
@@ -95,6 +95,7 @@ class Seat:
     replies       the stored code of its `reply` function, like `votes`
     plans         that function is also asked at the start, and after a node has failed
     reads         the stages whose bad cases it may read, as patterns
+    never_votes   nobody casts a ballot for it, not even by hand, so no vote by weight waits for it
     """
 
     id: str
@@ -125,6 +126,12 @@ class Seat:
     replies: str | None = field(default=None, repr=False)
     plans: bool = field(default=False, repr=False)
     reads: tuple[str, ...] = field(default=(), repr=False)
+    never_votes: bool = field(default=False, repr=False, kw_only=True)
+
+    @property
+    def is_built_in(self) -> bool:
+        """Whether it is the lab's own executor, and not a member to whom the user has given that name."""
+        return self.id == EXECUTOR and self == Seat(EXECUTOR, Role.EXECUTOR, key=self.key)
 
     @property
     def limits(self) -> Caps:

@@ -14,6 +14,7 @@ constructed, a policy never raises.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from dataclasses import field
 from enum import StrEnum
 from fractions import Fraction
 from math import inf
@@ -109,6 +110,7 @@ class Electorate:
         needs_yes: Whether the lab or an agent asks for a higher budget. If no rule has an opinion, a person decides.
         rule_keepers: If it changes a queue's rules, the people of whom one has to approve, unless one has proposed it.
         rule_changes: How often the queue's rules had changed when these voters were chosen.
+        counts_owners_no: Whether the no of an owner who is no member has weight. It had none up to release 0.9.
     """
 
     seats: tuple[Seat, ...]
@@ -135,6 +137,7 @@ class Electorate:
     new_prompts: tuple[str, ...] = ()
     rule_keepers: tuple[str, ...] = ()
     rule_changes: int = 0
+    counts_owners_no: bool = field(default=False, kw_only=True)
 
 
 Ballots = dict[str, Ballot]

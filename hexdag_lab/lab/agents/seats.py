@@ -53,8 +53,10 @@ def seated(connection: Connection, agent: Agent) -> Seat:
 def seat_of(agent: Agent, shipping: Shipping, keys: Keys, desk: str = "") -> Seat:
     """The seat of an agent that was added. `desk`: the process that calls its functions, see `Seat`."""
     is_called = agent.vote or agent.on_event or agent.answer or agent.experiment or agent.reply
+    never_votes = agent.vote is None and not getattr(agent, "votes", True)  # for a plain agent, a program may vote
+    weight = weight_of(0 if never_votes else agent.trust)
     return Seat(
-        agent.id, Role(agent.role), weight_of(agent.trust), agent.family, frozenset(agent.capabilities), agent.human,
+        agent.id, Role(agent.role), weight, agent.family, frozenset(agent.capabilities), agent.human,
         votes=stored_function(agent.vote, agent.id, shipping),
         hooks=stored_function(agent.on_event, agent.id, shipping),
         key=agent.public_key or keys.public(agent.id), caps=agent.caps, runs=_shipped(agent.run, agent.id, shipping),
@@ -65,7 +67,7 @@ def seat_of(agent: Agent, shipping: Shipping, keys: Keys, desk: str = "") -> Sea
         no_foreign_code=getattr(agent.experiment, "no_foreign_code", False) is True,
         holds=agent.held_events, votes_by=_votes_by(agent.vote), goal=_goal_of(agent),
         replies=stored_function(agent.reply, agent.id, shipping), plans=agent.plans, reads=node_names(agent.reads),
-        desk=desk if is_called else "", **_silence(agent),
+        desk=desk if is_called else "", never_votes=never_votes, **_silence(agent),
     )  # fmt: skip
 
 

@@ -39,7 +39,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import ENVELOPE, MEANING, Effect, Estimate, Proposal, ProposalState, covered
 from hexdag_lab.core.votes.ballot import Ballot, Choice
 from hexdag_lab.core.votes.policies.people import deadline_of, opinion_of
-from hexdag_lab.core.votes.policies.weights import ORCHESTRATORS, voting_weight
+from hexdag_lab.core.votes.policies.weights import ORCHESTRATORS, voting_weight, with_owners_no
 from hexdag_lab.core.votes.policy import Opinion, Policy, Verdict, progress_of
 
 from . import wording
@@ -288,11 +288,12 @@ def _differs(found: tuple[float, float], more: str, less: str, text: Callable[[f
 def ballot_data(ballot: Ballot, proposal: Proposal, policy: Policy) -> BallotData:
     """A ballot with its voter's trust."""
     assert proposal.electorate is not None
-    seat = next(seat for seat in proposal.electorate.seats if seat.id == ballot.voter)
+    electorate = with_owners_no({ballot.voter: ballot}, proposal.electorate)
+    seat = next(seat for seat in electorate.seats if seat.id == ballot.voter)
     if policy.learns():
-        weight = policy.weights(proposal.electorate).get(ballot.voter, Fraction(0))
+        weight = policy.weights(electorate).get(ballot.voter, Fraction(0))
     else:
-        weight = voting_weight(seat, proposal.electorate, ORCHESTRATORS)
+        weight = voting_weight(seat, electorate, ORCHESTRATORS)
     limits = [] if ballot.most_lost is None else [f"at most {duration(ballot.most_lost)} of work lost"]
     limits += [] if ballot.most_cost is None else [f"at most {ballot.most_cost:g} spent"]
     reason = ballot.reason

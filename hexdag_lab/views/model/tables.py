@@ -46,7 +46,7 @@ def agents(state: RunState, standings: Mapping[str, Standing | None]) -> TableDa
     heads = ("agent", "role", "goal", "weight", "proposals", "ballots", "model calls", "earned trust")
     # Each run has a seat from which nodes propose. The user has not added it, so it is listed only once one has.
     is_used = any(proposal.by == EXECUTOR and proposal.node for proposal in state.proposals.values())
-    seats = [seat for name, seat in sorted(state.seats.items()) if name != EXECUTOR or is_used]
+    seats = [seat for _, seat in sorted(state.seats.items()) if not seat.is_built_in or is_used]
     return table(heads, (_agent(state, seat, standings.get(seat.id)) for seat in seats))
 
 
@@ -54,7 +54,7 @@ def _agent(state: RunState, seat: Seat, standing: Standing | None) -> _Row:
     name = toned(clean(seat.id, 40))
     if why := state.suspended.get(seat.id):
         name["note"] = {"text": f"suspended: {clean(why, 300)}", "tone": "bad"}
-    elif seat.id == EXECUTOR:
+    elif seat.is_built_in:
         name["note"] = {"text": "built in; it proposes for your nodes", "tone": "dim"}
     made = [p.state for p in state.proposals.values() if p.by == seat.id]
     return (

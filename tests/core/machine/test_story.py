@@ -93,6 +93,8 @@ SENTENCES = [
     (ev.HoldBegan(2, 0.0, "fit", 1, "scout", 1, 60.0), "the nodes below fit wait for scout"),
     (ev.HoldAnswered(3, 0.0, "fit", 1, "scout", 1, "p1"), "the nodes below fit wait for the decision on p1"),
     (ev.HoldEnded(4, 0.0, "fit", 1, "scout", 1, "why"), "the nodes below fit no longer wait for scout: why"),
+    (ev.HoldsPaused(5, 0.0, "scout"), "scout waits while other agents are called; its holds do not run out"),
+    (ev.HoldsResumed(6, 0.0, "scout"), "scout is called, and the time of its holds begins again"),
     (ev.TurnBegan(1, 0.0, "hal", "repair", "fit"), "hal is asked for a repair of fit"),
     (ev.TurnBegan(1, 0.0, "hal", "message", by="ada", text="be\nbrief"), "ada tells hal: be brief"),
     (ev.TurnEnded(2, 0.0, "hal", 1, "proposed", proposed="p1"), "hal answers: p1"),

@@ -125,8 +125,12 @@ def _is_idle(state: RunState, node: str) -> bool:
 
 def with_new_time(state: RunState, at: float, agent: str | None = None) -> RunState:
     """Restarts the timers of the holds of one agent, or of all, at `at`, when it comes to its next event."""
-    renewed = (hold._replace(since=at) if agent in (None, hold.agent) else hold for hold in state.holds)
-    return state._replace(holds=tuple(renewed)) if state.holds else state
+    return _with_holds_of(state, agent, since=at, is_paused=False)
+
+
+def _with_holds_of(state: RunState, agent: str | None, **changes: Any) -> RunState:
+    changed = (hold._replace(**changes) if agent in (None, hold.agent) else hold for hold in state.holds)
+    return state._replace(holds=tuple(changed)) if state.holds else state
 
 
 def _began(state: RunState, e: ev.HoldBegan) -> RunState:
@@ -141,6 +145,9 @@ def _answered(state: RunState, e: ev.HoldAnswered) -> RunState:
 
 
 def _ended(state: RunState, e: ev.HoldEnded) -> RunState:
+    if e.ran_out:
+        lapsed = state.discussion.lapsed_holds | {(e.node, e.agent)}
+        state = state._replace(discussion=state.discussion._replace(lapsed_holds=lapsed))
     return state._replace(holds=tuple(hold for hold in state.holds if not _is_about(e, hold)))
 
 
@@ -152,4 +159,6 @@ HOLDS: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.HoldBegan: _began,
     ev.HoldAnswered: _answered,
     ev.HoldEnded: _ended,
+    ev.HoldsPaused: lambda state, e: _with_holds_of(state, e.agent, is_paused=True),
+    ev.HoldsResumed: lambda state, e: with_new_time(state, e.at, e.agent),
 }

@@ -109,17 +109,23 @@ def describe_wait(state: RunState, proposal: Proposal, viewer: str = "") -> str:
 
 
 def describe_weightless_owner(state: RunState, proposal: Proposal) -> str:
-    """Say that the owner has no weight in a vote by weight, and how to get some; empty if the owner has weight."""
+    """Say that the owner's yes has no weight in a majority, and how to get some; empty if that does not matter."""
+    electorate = proposal.electorate
     is_weightless = _is_owner_weightless(state, proposal)
     is_by_weight = any(isinstance(leaf, Supermajority) for leaf in leaves(state.policy_for(proposal)))
     # Agents may reject it before the owner has seen it, so a rejected one says so too.
     if not (is_weightless and is_by_weight) or proposal.state not in (ProposalState.OPEN, ProposalState.REJECTED):
         return ""
-    if state.owner in needed_for(state, proposal).names:  # another rule waits for the owner
+    assert electorate is not None
+    # The ballots of others are left out, because they may be sealed.
+    own_yes = {state.owner: Ballot(Choice.APPROVE, voter=state.owner, at=state.at)}
+    if opinion_of(state.policy_for(proposal), own_yes, electorate, electorate.opened_at).verdict is Verdict.YES:
         return ""
     owner = safe_line(state.owner)
-    fix = f"lab.add_agent(hx.HumanAgent({owner!r}))"
-    return f"{owner} owns the lab, but has no weight in this majority; to count in later votes: {fix}"
+    text = f"{owner} owns the lab, but has no weight in this majority"
+    if electorate.counts_owners_no:
+        text = f"{owner} owns the lab, but is no member: their no counts, but the majority needs the yes of others"
+    return f"{text}; to count in later votes: lab.add_agent(hx.HumanAgent({owner!r}))"
 
 
 def leaves(policy: Policy) -> Iterator[Policy]:

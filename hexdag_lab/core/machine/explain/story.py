@@ -275,6 +275,10 @@ def _about_run(event: ev.AnyEvent, node: str | None) -> str:  # noqa: C901
             return f"{event.by} changed who decides later calls of tools: {event.tool_policy}"
         case ev.ModelsSet():
             return f"{event.by} changed the prices or settings for calls of models"
+        case ev.HoldsPaused():
+            return f"{event.agent} waits while other agents are called; its holds do not run out"
+        case ev.HoldsResumed():
+            return f"{event.agent} is called, and the time of its holds begins again"
         case ev.AgentSuspended():
             return f"{event.agent} is no longer called: {event.why}; add it again when that is fixed"
     return str(event.kind)

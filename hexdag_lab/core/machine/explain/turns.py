@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.base.secrets import masked_text
-from hexdag_lab.core.base.wording import shortened
+from hexdag_lab.core.base.wording import first_few, shortened
 from hexdag_lab.core.machine.discussion.events import TurnBegan, TurnEnded
 from hexdag_lab.core.machine.discussion.turns import why_settled
 from hexdag_lab.core.machine.proposals.apply_proposal import missing_votes
@@ -14,6 +14,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.turn import AgentFailure, AgentTurn
 
 MAX_QUOTED = 400  #: characters of an agent's words or error in a sentence
+MAX_NAMED = 6  #: agents in a sentence
 
 
 def about_turn(event: TurnBegan | TurnEnded) -> str:
@@ -48,10 +49,10 @@ def thinking_agents(state: RunState) -> list[str]:
 
 
 def troubles(state: RunState) -> list[str]:
-    """What a run's header says of failed agents and a missing plan."""
+    """What a run's header says of failed agents, holds that ran out, and a missing plan."""
     failures = failed_agents(state)
     if not (state.resting and state.lacks_plan):
-        return list(failures.values())
+        return [*failures.values(), *lapsed_holds(state)]
     named = {turn.agent for turn in state.discussion.turns if turn.state == "failed"}
     why = why_no_plan(state)
     return [why[0].upper() + why[1:], *(text for agent, text in failures.items() if agent not in named)]
@@ -61,6 +62,18 @@ def failed_agents(state: RunState) -> dict[str, str]:
     """A sentence for each agent whose latest vote or proposal has failed."""
     failures = sorted(state.discussion.failures.without(set(_needless_revisers(state))).items())
     return {name: f"{name} failed to {failure.task}: {_quoted(failure.why)}" for name, failure in failures}
+
+
+def lapsed_holds(state: RunState) -> list[str]:
+    """A sentence for each node below which the run went on without an agent's answer."""
+    agents_by_node: dict[str, list[str]] = {}
+    for node, agent in sorted(state.discussion.lapsed_holds):
+        agents_by_node.setdefault(node, []).append(agent)
+    sentences = []
+    for node, agents in agents_by_node.items():
+        text = f"the hold of {first_few(agents, MAX_NAMED)} after {node} ran out"
+        sentences.append(safe_line(f"{text}, so the nodes below went on without an answer; raise the agent's seconds="))
+    return sentences
 
 
 def _needless_revisers(state: RunState) -> Iterator[str]:

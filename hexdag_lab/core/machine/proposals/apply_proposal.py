@@ -219,7 +219,7 @@ def missing_votes(proposal: Proposal) -> list[ef.AskVote]:
     """The requests to the agents whose ballots are missing; none unless the vote is open."""
     if proposal.state is not ProposalState.OPEN or proposal.electorate is None:
         return []
-    done = {proposal.by, *proposal.cast()}
+    done = {proposal.electorate.proposer, *proposal.cast()}
     seats = (seat for seat in proposal.electorate.seats if seat.votes is not None and seat.id not in done)
     agents = [*(seat.id for seat in seats), *proposal.awaited_reviewers]
     return [ef.AskVote(proposal.id, agent) for agent in agents]

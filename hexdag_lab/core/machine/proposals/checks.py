@@ -27,6 +27,7 @@ from hexdag_lab.core.runs.run import SETTLED
 from hexdag_lab.core.votes.agent import EXECUTOR, Seat
 from hexdag_lab.core.votes.ballot import Choice
 
+from .absences import MAX_REPEATS, failed_for_absence
 from .impact import effect_now, effect_of, gains
 
 CHECKS = "checks"  #: who decided, if a check did
@@ -191,6 +192,7 @@ def _same_plan(state: RunState, proposal: Proposal) -> Proposal | None:
     An applied change of nodes or edges can only come again if it was undone since, and that is allowed."""
     nodes, edges = set(proposal.changeset.nodes), set(proposal.changeset.edges)
     is_revision = bool(proposal.in_reply_to) and state.discussion.is_revising([proposal.in_reply_to])
+    absences = 0
     for old in state.proposals.values():
         if old.by != proposal.by or not (old.changes_graph and proposal.changes_graph):
             continue
@@ -203,7 +205,9 @@ def _same_plan(state: RunState, proposal: Proposal) -> Proposal | None:
             continue  # the person may prefer it to nothing, so held nodes must not go on without their word
         same = set(old.changeset.nodes) == nodes and set(old.changeset.edges) == edges
         if same and old.changeset.digest == proposal.changeset.digest:
-            return old
+            absences += 1
+            if absences > MAX_REPEATS or not failed_for_absence(state, old):
+                return old
     return None
 
 

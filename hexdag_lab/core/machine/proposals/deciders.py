@@ -14,7 +14,7 @@ from hexdag_lab.core.base.wording import listed
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Check
 from hexdag_lab.core.proposals.rules import NewRules, QueueRules
-from hexdag_lab.core.votes.agent import EXECUTOR, Role
+from hexdag_lab.core.votes.agent import Role
 from hexdag_lab.core.votes.ballot import Ballot, Choice
 from hexdag_lab.core.votes.policies.people import OWNER, Owners
 from hexdag_lab.core.votes.policies.tool_vote import ToolVote
@@ -26,6 +26,7 @@ from .outcomes import trust_now
 HIGH_COST = Fraction(10**12)  #: of a made-up change, so that a rule for costly ones has an opinion
 MAX_NAMED = 6  #: members or nodes in a message
 
+_A_NODE = ""  #: as the proposer of a made-up vote, so that every member may vote
 _PASSES = (Verdict.YES, Verdict.NONE)
 
 
@@ -84,7 +85,7 @@ def rule_checks(state: RunState, new: NewRules) -> tuple[Check, ...]:
     if new.policy is not None:
         broken += _check_policy(state, "policy", new.policy, proposers=_voters(state))
     if new.tool_policy is not None:
-        broken += _check_policy(state, "tool_policy", new.tool_policy, proposers=[EXECUTOR])
+        broken += _check_policy(state, "tool_policy", new.tool_policy, proposers=[_A_NODE])
     return tuple(broken)
 
 
@@ -113,13 +114,14 @@ def _check_policy(state: RunState, option: str, policy: Policy, *, proposers: li
 
 def _voters(state: RunState) -> list[str]:
     """The lab's own executor has a seat, but never casts a ballot."""
-    return sorted(name for name, seat in state.seats.items() if seat.role is not Role.OBSERVER and name != EXECUTOR)
+    members = (seat for seat in state.seats.values() if not seat.is_built_in)
+    return sorted(seat.id for seat in members if seat.role is not Role.OBSERVER)
 
 
 def _electorate(state: RunState, policy: Policy, nodes: tuple[str, ...]) -> Electorate:
     seats = tuple(state.seats[name] for name in _voters(state))
     earned = trust_now(state).earned(seats) if policy.learns() else Earned()
-    return Electorate(seats, EXECUTOR, state.owner, state.at, HIGH_COST, additive=False, touches=nodes, earned=earned)
+    return Electorate(seats, _A_NODE, state.owner, state.at, HIGH_COST, additive=False, touches=nodes, earned=earned)
 
 
 def _is_one_enough(state: RunState, policy: Policy, node: str, voters: tuple[str, ...]) -> bool:

@@ -12,7 +12,7 @@ from hexdag_lab.core.machine.studies.opening import extended_terms
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.runs.run import SETTLED
 from hexdag_lab.core.studies.node_prompts import has_only_new_prompts
-from hexdag_lab.core.votes.agent import Role, Seat
+from hexdag_lab.core.votes.agent import EXECUTOR, Role, Seat
 from hexdag_lab.core.votes.policies.people import needs_owner
 from hexdag_lab.core.votes.policy import Electorate, Verdict
 from hexdag_lab.core.votes.trust import Earned
@@ -24,13 +24,33 @@ from .outcomes import trust_now
 
 def plain_electorate(state: RunState, proposal: Proposal) -> Electorate:
     """All seats except observers and the proposer, with their earned trust if the policy uses it."""
-    authors = {proposal.by, *agents_of_study(state, proposal)}
+    proposer = proposing_member(state, proposal)
+    authors = {proposer, *agents_of_study(state, proposal)}
     seats = tuple(
         seat for name, seat in sorted(state.seats.items()) if seat.role is not Role.OBSERVER and name not in authors
     )
     earned = trust_now(state).earned(seats) if state.policy.learns() else Earned()
-    changes = len(state.earlier_rules)
-    return Electorate(seats, proposal.by, state.owner, proposal.at, additive=False, earned=earned, rule_changes=changes)
+    return Electorate(
+        seats,
+        proposer,
+        state.owner,
+        proposal.at,
+        additive=False,
+        earned=earned,
+        rule_changes=len(state.earlier_rules),
+        counts_owners_no=True,
+    )
+
+
+def proposing_member(state: RunState, proposal: Proposal) -> str:
+    """The member who has no vote on a proposal, because it is their own; empty if there is none.
+
+    Nodes without an agent, and fixes, propose as "executor". A user's agent of that name has not written those."""
+    seat = state.seats.get(proposal.by)
+    if proposal.by != EXECUTOR or seat is None or seat.is_built_in or not (proposal.node or proposal.fix):
+        return proposal.by
+    spec = state.dag.nodes.get(proposal.node or "")
+    return EXECUTOR if spec is not None and spec.agent == EXECUTOR else ""
 
 
 def electorate_of_rules(state: RunState, proposal: Proposal) -> Electorate:

@@ -13,6 +13,7 @@ from hexdag_lab.core.machine.execution.holds import with_new_time
 from hexdag_lab.core.machine.model_calls.evolve_calls import book_agent_call
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.studies.evolve_studies import without_agent
+from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.proposals.turn import AgentFailure
 from hexdag_lab.core.runs.agent_calls import Usage
 from hexdag_lab.core.votes.agent import Seat
@@ -33,6 +34,8 @@ def _seat_taken(state: RunState, e: ev.SeatTaken) -> RunState:
     """An agent that is added again starts without earlier failures."""
     after = _without_failures(seated(state, e.seat, state.seq), e.seat.id)
     after = without_failure(after, e.seat.id)
+    lapsed = frozenset((node, agent) for node, agent in after.discussion.lapsed_holds if agent != e.seat.id)
+    after = after._replace(discussion=after.discussion._replace(lapsed_holds=lapsed))
     was_serial = e.seat.id in state.seats and state.seats[e.seat.id].serial
     return after if e.seat.serial == was_serial else requeued(after, e.seat.id)
 
@@ -51,19 +54,33 @@ def _hooks_seen(state: RunState, e: ev.HooksSeen) -> RunState:
     state = with_new_time(state, e.at, e.agent)
     if e.broke:
         state = with_failure(state, e.agent, AgentFailure("propose", e.failure))
-    return state if e.failure and not e.broke else _counted(state, e.agent, e.broke)
+    return state if e.overlaps or (e.failure and not e.broke) else _counted(state, e.agent, e.broke)
 
 
-def voted(state: RunState, ballot: Ballot, *, is_on_call: bool = False) -> RunState:
+def voted(state: RunState, e: ev.BallotCast) -> RunState:
     """Count the answers of agents that were asked. A vote that a person casts by hand is not such an answer."""
+    ballot, proposal = e.ballot, state.proposals[e.proposal]
     failed = ballot.choice is Choice.ABSENT
     if failed:
         # Everybody reads the header, and the error may quote the arguments of a tool.
-        why = "the card of the call has its error" if is_on_call else ballot.reason
+        why = "the card of the call has its error" if proposal.call is not None else ballot.reason
         state = with_failure(state, ballot.voter, AgentFailure("vote", why))
     else:
         state = without_failure(state, ballot.voter, "vote")
+        state = _with_reason(state, proposal, ballot)
+    if e.overlaps:
+        return state
     return _counted(state, ballot.voter, failed) if failed or ballot.via == BY_THE_DESK else state
+
+
+def _with_reason(state: RunState, proposal: Proposal, ballot: Ballot) -> RunState:
+    """Keep a person's reason for the proposer, because a new vote would take it away with the ballot."""
+    seat = state.seats.get(ballot.voter)
+    if seat is None or not (seat.human and ballot.present and ballot.reason and proposal.changes_graph):
+        return state
+    reasons = state.discussion.reasons
+    reasons = reasons.updated({proposal.id: (*reasons.get(proposal.id, ()), ballot)})
+    return state._replace(discussion=state.discussion._replace(reasons=reasons))
 
 
 def _counted(state: RunState, agent: str, failed: bool) -> RunState:

@@ -91,7 +91,7 @@ def revised(state: RunState, e: ev.ProposalRevised) -> RunState:
 
 def ballot_cast(state: RunState, e: ev.BallotCast) -> RunState:
     old = state.proposals[e.proposal]
-    state = voted(signature_used(state, e.ballot.voter, e.ballot.proof), e.ballot, is_on_call=old.call is not None)
+    state = voted(signature_used(state, e.ballot.voter, e.ballot.proof), e)
     others = [ballot for ballot in old.ballots if ballot.voter != e.ballot.voter]
     ballots: tuple[Ballot, ...] = tuple(sorted((*others, e.ballot), key=lambda ballot: ballot.voter))
     answer = "" if e.ballot.choice is Choice.REQUEST_CHANGES else old.answer

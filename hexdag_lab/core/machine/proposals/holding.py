@@ -60,7 +60,13 @@ def holds_due(step: Step) -> None:
     for hold in step.state.holds:
         due = step.state.due_of(hold)
         if due is not None and due <= step.at:
-            step.emit(ev.HoldEnded, why=f"no answer within {span(hold.seconds)}", **_about(step.state, hold))
+            run_out(step, hold)
+
+
+def run_out(step: Step, hold: AgentHold) -> None:
+    """End a hold whose agent has taken too long."""
+    why = f"no answer within {span(hold.seconds)}"
+    step.emit(ev.HoldEnded, why=why, ran_out=not hold.proposals, **_about(step.state, hold))
 
 
 def _about(state: RunState, hold: AgentHold) -> dict[str, str | int]:

@@ -89,7 +89,8 @@ class Delegate(WrappingPolicy):
                 cast[rest] = Ballot(Choice.ABSTAIN, voter=rest)
         logits = electorate.earned.logits.without(spoken)
         earned = replace(electorate.earned, logits=logits)
-        return cast, replace(electorate, seats=tuple(seats), earned=earned)
+        counts_no = electorate.counts_owners_no and electorate.owner not in spoken  # only the owner's own no counts
+        return cast, replace(electorate, seats=tuple(seats), earned=earned, counts_owners_no=counts_no)
 
     def speaker(self, voter: str, ballots: Ballots) -> str | None:
         """The delegate whose ballot counts for a voter: "" if the chain is invalid, None if none has voted yet."""

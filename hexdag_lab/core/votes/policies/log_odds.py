@@ -13,7 +13,7 @@ from hexdag_lab.core.votes.ballot import Choice
 from hexdag_lab.core.votes.policy import Ballots, Electorate, Opinion, Policy, Verdict, waiting_for
 from hexdag_lab.core.votes.trust import milli_log
 
-from .weights import ORCHESTRATORS, has_vote, roles
+from .weights import ORCHESTRATORS, has_vote, roles, with_owners_no
 
 
 @record
@@ -132,6 +132,7 @@ class LogOdds(Policy):
 
     def evaluate(self, ballots: Ballots, electorate: Electorate, now: float) -> Opinion:
         """Adds up the weights for and against, and decides once the missing ballots cannot change the outcome."""
+        electorate = with_owners_no(ballots, electorate)
         if not any(has_vote(seat, electorate, self.voters) for seat in electorate.seats):
             return Opinion(Verdict.NO, "nobody may vote on this")
         of_yes = self.logits(electorate)

@@ -6,12 +6,13 @@ All weights and thresholds are exact fractions, so that no result depends on the
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import replace
 from fractions import Fraction
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 from hexdag_lab.core.base.codec import record
 from hexdag_lab.core.votes.agent import Role, Seat, weight_of
-from hexdag_lab.core.votes.ballot import Choice
+from hexdag_lab.core.votes.ballot import OBJECTIONS, Choice
 from hexdag_lab.core.votes.policy import Ballots, Electorate, Opinion, Policy, Verdict, waiting_for
 
 
@@ -32,6 +33,7 @@ class _Count(NamedTuple):
 
 def count(ballots: Ballots, electorate: Electorate, voters: frozenset[str]) -> _Count:
     """Add up the weights of the seats with a role in `voters`, without the proposer."""
+    electorate = with_owners_no(ballots, electorate)
     yes = no = total = abstained = out_weight = turnout = Fraction(0)
     out: list[tuple[Fraction, str]] = []
     cast = 0
@@ -56,14 +58,25 @@ def count(ballots: Ballots, electorate: Electorate, voters: frozenset[str]) -> _
     return _Count(yes, no, total, abstained, out_weight, tuple(name for _, name in sorted(out)), cast, turnout)
 
 
+def with_owners_no(ballots: Ballots, electorate: Electorate) -> Electorate:
+    """Return the voters with the owner as a member, if the owner has said no.
+
+    No vote waits for an owner who is no member, or agents could never decide alone. But they must not ignore a no."""
+    ballot = ballots.get(electorate.owner)
+    if not electorate.counts_owners_no or ballot is None or ballot.choice not in OBJECTIONS:
+        return electorate
+    seats = (replace(seat, implicit=False) if seat.id == electorate.owner else seat for seat in electorate.seats)
+    return replace(electorate, seats=tuple(seats))
+
+
 def voting_weight(seat: Seat, electorate: Electorate, voters: frozenset[str]) -> Fraction:
     """The weight of a seat's ballot; 0 if it is only advice."""
     return seat.weight if has_vote(seat, electorate, voters) else Fraction(0)
 
 
 def has_vote(seat: Seat, electorate: Electorate, voters: frozenset[str]) -> bool:
-    """Whether a seat is one of the voters: it is neither the proposer nor an implicit owner."""
-    return not seat.implicit and seat.role in voters and seat.id != electorate.proposer
+    """Whether a seat is one of the voters: it votes, and is neither the proposer nor an implicit owner."""
+    return not (seat.implicit or seat.never_votes) and seat.role in voters and seat.id != electorate.proposer
 
 
 def roles(voters: Iterable[str]) -> frozenset[str]:
@@ -217,7 +230,8 @@ class Quorum(Policy):
 
     def evaluate(self, ballots: Ballots, electorate: Electorate, now: float) -> Opinion:
         """No opinion once enough voters have taken part; no if too few are left; pending until then."""
-        c = count(ballots, electorate, self.roles)
+        members = replace(electorate, counts_owners_no=False)  # a no must not help a proposal to its quorum
+        c = count(ballots, members, self.roles)
         if not c.all and (self.voters or self.share):
             return Opinion(Verdict.NO, "nobody may vote on this")
         if c.cast >= self.voters and c.turnout >= self.share * c.all:
