@@ -195,6 +195,8 @@ class StepOutcome:
         doubt: Why an action that has raised may have acted all the same.
         is_repeatable: Whether each write of that try can be sent again without harm.
         request_keys: Identify its POSTs, each with its `Idempotency-Key`. A repeat is harmless only with the same.
+        wrote_nothing: Whether it has raised, and no server has accepted a write of it, or may have.
+        is_declined: Whether it has also got HTTP 402, which a provider repeats for as long as it knows the key.
     """
 
     state: Literal["done", "raised", "unknown", "rejected"]
@@ -205,6 +207,8 @@ class StepOutcome:
     doubt: str = ""
     is_repeatable: bool = False
     request_keys: tuple[str, ...] = ()
+    wrote_nothing: bool = False
+    is_declined: bool = False
 
     @property
     def fault(self) -> str:

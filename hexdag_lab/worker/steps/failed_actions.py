@@ -6,6 +6,7 @@ import re
 import sys
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from http import HTTPStatus
 
 from hexdag_lab.core.runs.steps import StepOutcome
 from hexdag_lab.model_calls.outgoing import MAIL, Outgoing
@@ -63,6 +64,16 @@ def after_repeat(outcome: StepOutcome, repeated: StepOutcome, *, is_stopped: boo
         return outcome
     keys = tuple(sorted({*repeated.request_keys, *outcome.request_keys}))
     return replace(outcome, doubt=outcome.doubt or repeated.doubt, is_repeatable=True, request_keys=keys)
+
+
+def with_refusal(outcome: StepOutcome, ending: ToolEnding, inside: StepScope) -> StepOutcome:
+    """Return the outcome of an action with the facts that can give its next try a new idempotency key."""
+    sent = inside.requests or SentRequests()
+    if outcome.state != "raised" or outcome.doubt or ending.error is None or any(map(_is_accepted, sent.writes)):
+        return outcome
+    statuses = {write.status for write in sent.writes}
+    statuses.update(map(_status_of, _errors_behind(ending.error)))
+    return replace(outcome, wrote_nothing=True, is_declined=HTTPStatus.PAYMENT_REQUIRED in statuses)
 
 
 def warn_of_accepted_writes(outcome: StepOutcome, inside: StepScope) -> None:

@@ -33,7 +33,7 @@ from hexdag_lab.worker.reporter.waits import ToolEnded
 from .arguments import digest_of, text_of
 from .bound_call import SELF, BoundCall
 from .corrections import UnfitCorrection, corrected_result, corrected_values, editable_schemas
-from .failed_actions import after_repeat, warn_of_accepted_writes, with_doubt
+from .failed_actions import after_repeat, warn_of_accepted_writes, with_doubt, with_refusal
 from .injected import InjectedData, answer_present_call, read_injected
 from .outcomes import MAX_ERROR, ToolEnding, ending_of, error_line, outcome_of
 from .scope import StepScope
@@ -363,7 +363,7 @@ class Invocation:
             outcome = with_doubt(outcome_of(ending, seconds, calls.attempt.link.store), ending, inside)
             if ending.error is not None and not self._call.options.idempotent:
                 warn_of_accepted_writes(outcome, inside)
-            return outcome
+            return with_refusal(outcome, ending, inside)
         is_tainted = bool(calls.refusal or self._attempt.signal)  # a step inside it may have been refused
         is_kept = calls.attempt.settings.models.text and not is_tainted
         return outcome_of(ending, seconds, calls.attempt.link.store if is_kept else None)
