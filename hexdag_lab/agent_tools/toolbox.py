@@ -461,7 +461,9 @@ class Toolbox:
         self, reason: str, node: str = "", run: str = "", in_reply_to: str = "", title: str = ""
     ) -> dict[str, Any]:
         """Propose to retry a failed or cancelled node; default: all of them."""
-        return self._submit(run, lambda target: target.retry(node or None, self.agent, reason, in_reply_to=in_reply_to))
+        return self._submit(
+            run, lambda target: target.retry(node or None, self.agent, reason, in_reply_to=in_reply_to, title=title)
+        )
 
     def rerun(
         self,

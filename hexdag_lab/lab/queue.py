@@ -152,6 +152,7 @@ class Queue(Run):
         catalog: Catalog | None = None,
         by: Agent | str | None = None,
         reason: str = "",
+        title: str = "",
     ) -> ProposalHandle:
         """Propose who decides from now on, or what agents may add. A rule that is left out stays as it is.
 
@@ -164,6 +165,7 @@ class Queue(Run):
             catalog: All operations from which agents may make nodes.
             by: The proposer. Defaults to the lab's owner.
             reason: Why, for the voters to read.
+            title: The heading of its card.
 
         Raises:
             Refused: If the members could not satisfy a policy, or if it waits for nobody.
@@ -172,7 +174,7 @@ class Queue(Run):
             >>> desk.propose_rules(tool_policy=hx.Owners({"*": ["lena", "omar"]}), reason="Lena is away")
         """
         rules = ship_rules(self._connection.shipping, policy, tool_policy, catalog)
-        proposal = self.proposed(by, Changeset.on(self.dag), reason, steers=rules)
+        proposal = self.proposed(by, Changeset.on(self.dag), reason, steers=rules, title=title)
         warn_of_idle_names(self.state, rules)
         return proposal
 
@@ -209,6 +211,7 @@ class Queue(Run):
         *,
         items: Iterable[Any] | None = None,
         in_reply_to: ProposalHandle | str = "",
+        title: str = "",
     ) -> list[str] | ProposalHandle:
         """Move failed cases to the newest version, and run them again.
 
@@ -220,6 +223,7 @@ class Queue(Run):
             reason: As in `Run.retry`.
             items: The keys of the cases, which may also be cancelled or listening. Defaults to all failed ones.
             in_reply_to: As in `Run.retry`.
+            title: As in `Run.retry`.
 
         Returns:
             The keys of these cases; for a node that is not a stage, the proposal.
@@ -235,7 +239,7 @@ class Queue(Run):
         if node is not None and keys is None:
             name = self._known(node)
             if not is_stage(self.state, name):
-                return super().retry(name, by, reason, in_reply_to=in_reply_to)
+                return super().retry(name, by, reason, in_reply_to=in_reply_to, title=title)
             rows = queue_of(self.state).cases.values()
             keys = tuple(row.key for row in rows if row.state == "failed" and row.stage == name)
         self._connection.surroundings.update(self.id)  # a corrected key

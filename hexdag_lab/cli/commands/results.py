@@ -79,7 +79,7 @@ def add(commands: Commands) -> None:
 
 
 def _retry(run: Run, options: argparse.Namespace) -> ProposalHandle:
-    return run.retry(options.node, options.by, options.reason)
+    return run.retry(options.node, options.by, options.reason, title=options.title)
 
 
 def _set_result(run: Run, options: argparse.Namespace) -> ProposalHandle:
