@@ -102,6 +102,7 @@ class Electorate:
         fixes_file: Whether it is the fix of a file. That needs a person's vote too, and has no deadline.
         raises_cost: Whether it adds money to the budget. If no voter can answer, the lab's owner decides that.
         needs_person: Why agents may not decide this call of a tool or change of a queue; empty if they may.
+        keeps_people: Whether the people whom a policy names stay needed when its agents drop out. Not before 0.10.
         credit_key: Under `EarnedTrust`, identifies the credit of these agents for this tool.
         is_trusted: Whether that credit was enough for their yes to decide.
         changes_queue: Whether it changes a queue. It then has no deadline.
@@ -138,6 +139,7 @@ class Electorate:
     rule_keepers: tuple[str, ...] = ()
     rule_changes: int = 0
     counts_owners_no: bool = field(default=False, kw_only=True)
+    keeps_people: bool = False
 
 
 Ballots = dict[str, Ballot]
