@@ -386,6 +386,7 @@ _HANDLERS: Mapping[type, Callable[[Step, Any], None]] = {
     ms.VoterAbsent: proposals.voter_absent,
     ms.AnswererAbsent: questions.missing,
     ms.HooksReturned: agent_suspension.hooks_returned,
+    ms.AgentQueued: holding.time_holds,
     ms.Reviewed: advice.record_review,
     ms.Called: agent_suspension.called,
     ms.CallsReported: reports.on_report,

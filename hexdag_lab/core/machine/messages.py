@@ -251,6 +251,7 @@ class Propose(_Sent):
     portable     of a node's change: the digest by which a study knows it again
     turn         the id of the turn that it answers
     back_to      the version that it goes back to, if it is the revert that a verdict "worse" offers
+    answers      the seqs of the events that it answers, if its proposer got several in one call
     title        its heading in the proposer's words, as `as_title` returns it
     """
 
@@ -272,6 +273,7 @@ class Propose(_Sent):
     turn: int = 0
     back_to: int = 0
     title: str = field(default="", kw_only=True)
+    answers: tuple[int, ...] = field(default=(), kw_only=True)
 
 
 @record
@@ -807,11 +809,12 @@ class LeaseLost(_OfClaim):
 
 @record
 class VoterAbsent(_Sent):
-    """An agent was asked to vote and failed, or was too slow."""
+    """An agent was asked to vote and failed, or was too slow. `overlaps`: see `HooksReturned`."""
 
     proposal: str
     agent: str
     why: str
+    overlaps: bool = field(default=False, kw_only=True)
 
 
 @record
@@ -836,12 +839,22 @@ class Replied(_Sent):
 @record
 class HooksReturned(_Sent):
     """An agent's `on_event` has seen all events up to a seq. `broke`: the function itself failed, as opposed to a
-    refusal of its proposal."""
+    refusal of its proposal. `overlaps`: at the same time as a call whose failure has been counted."""
 
     agent: str
     upto: int
     failure: str = ""
     broke: bool = False
+    overlaps: bool = field(default=False, kw_only=True)
+    timed_out: bool = field(default=False, kw_only=True)
+
+
+@record
+class AgentQueued(_Sent):
+    """An agent that holds nodes waits until fewer agents are being called, or its call begins."""
+
+    agent: str
+    is_waiting: bool
 
 
 @record
@@ -907,13 +920,13 @@ Message = (
     | StopNode | AllowSpending | ExpectSpending | SetModels | ReserveCall | CallsReported | AskRoom | ChargeStudy
     | ResultKept | PreviewMade | LookedUp | LeaseTaken | LeaseBusy | LeaseLost
     | VoterAbsent | AnswererAbsent | HooksReturned | ChargeExperimenter | Reviewed | Called | Slept | Tick | Dispatch
-    | SetToolPolicy | SetQueueTerms | AddCases | RetryCases | CancelCases | Poll | ArchiveCases
+    | AgentQueued | SetToolPolicy | SetQueueTerms | AddCases | RetryCases | CancelCases | Poll | ArchiveCases
 )  # fmt: skip
 
 check_nested(Ask, Bookmark, Call, Failure, Files, Fingerprint, ValueRef, Measure, Proof, Stamp)
 
 #: reports of processes that call agents, which may be another process than the leader
-ANSWERS: tuple[Any, ...] = (VoterAbsent, AnswererAbsent, HooksReturned, Reviewed, Called, Replied)
+ANSWERS: tuple[Any, ...] = (VoterAbsent, AnswererAbsent, HooksReturned, Reviewed, Called, Replied, AgentQueued)
 #: what people send: it can wait until a process leads
 DECISIONS: tuple[Any, ...] = (CastBallot, AnswerQuestion)
 COMMANDS: tuple[Any, ...] = (

@@ -28,6 +28,7 @@ from hexdag_lab.core.votes.ballot import Ballot, Choice
 from hexdag_lab.core.votes.policies.people import opinion_of
 from hexdag_lab.core.votes.policy import Ballots, Electorate, Opinion, Policy, Verdict
 from hexdag_lab.core.votes.signed import Proof
+from hexdag_lab.core.votes.tally_weights import weights_in_vote
 
 from .rules import NewRules
 from .steer import Steer
@@ -229,7 +230,7 @@ class Tally(NamedTuple):
     Attributes:
         opinion: The policy's opinion so far.
         ballots: The ballots that were cast.
-        weights: Each voter with its weight.
+        weights: Each voter with its weight in this vote. An owner who is no member has some only with a no.
     """
 
     opinion: Opinion
@@ -539,12 +540,12 @@ class Proposal:
         opinion = opinion_of(policy, self.cast(), self.electorate, at)
         if self.call is not None and self.state is ProposalState.SUPERSEDED:
             opinion = Opinion(Verdict.NO, self.why)
-        earned = policy.weights(self.electorate) if policy.learns() else {s.id: s.weight for s in self.electorate.seats}
-        weights = tuple((seat.id, earned.get(seat.id, Fraction(0))) for seat in self.electorate.seats)
+        ballots = self.seen_by(viewer, policy)  # the owner's weight would give a sealed no away
+        weights = weights_in_vote(policy, {ballot.voter: ballot for ballot in ballots}, self.electorate)
         if viewer is not None and self.sealed_to(viewer, policy):
             text = f"{len(self.ballots)} of {len(self.electorate.seats)} have answered; sealed until you vote"
             opinion = Opinion(opinion.verdict, text, opinion.needs)
-        return Tally(opinion, self.seen_by(viewer, policy), weights)
+        return Tally(opinion, ballots, tuple(weights.items()))
 
     def sealed_to(self, viewer: str, policy: Policy) -> bool:
         """Whether the ballots of others are hidden from `viewer`: until `viewer` has voted, or the vote is decided."""

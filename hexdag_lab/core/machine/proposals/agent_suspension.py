@@ -1,7 +1,7 @@
 """Records agents' calls of models, and suspends an agent after three failures in a row.
 
-A failure is a missing answer: an error or a timeout. A suspended agent counts as absent in every vote, and gets no
-events. Adding it again ends the suspension.
+A failure is a missing answer: an error or a timeout. Calls that ran at the same time count as one, or a single outage
+would be enough. A suspended agent counts as absent in every vote, and gets no events. Adding it again ends that.
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.step import Step
 
 from .advice import reviewer_seats
+from .holding import run_out
 
 MOST_FAILURES = 3  #: in a row
 
@@ -25,7 +26,10 @@ def hooks_returned(step: Step, m: ms.HooksReturned) -> None:
     upto = step.state.hooks.get(m.agent)
     if upto is None or m.upto <= upto or step.state.resting:
         return
-    step.emit(ev.HooksSeen, agent=m.agent, upto=m.upto, failure=m.failure, broke=m.broke)
+    step.emit(ev.HooksSeen, agent=m.agent, upto=m.upto, failure=m.failure, broke=m.broke, overlaps=m.overlaps)
+    for hold in step.state.holds if m.timed_out else ():  # the call's timeout may come before the hold's own
+        if (hold.agent, hold.event) == (m.agent, m.upto) and not hold.proposals:
+            run_out(step, hold)
     suspend(step, m.agent, m.failure)
 
 

@@ -43,7 +43,8 @@ def take_back_ahead(step: Step, seat: Seat) -> None:
 def note_answer(step: Step, m: ms.Propose) -> None:
     """Let the holds that a new proposal answers last until it is decided."""
     for hold in step.state.holds:
-        is_for_event = not m.turn and not step.state.has_seen(hold) and m.cause in ("", hold.node)
+        is_cause = m.cause in ("", hold.node) or hold.event in m.answers
+        is_for_event = is_cause and not m.turn and not step.state.has_seen(hold)
         if hold.agent == m.by and (is_for_event or m.in_reply_to in hold.proposals):
             step.emit(ev.HoldAnswered, proposal=m.id, **_about(step.state, hold))
 
@@ -53,6 +54,15 @@ def end_holds(step: Step) -> None:
     for hold in step.state.holds:
         if why := _why_over(step, hold):
             step.emit(ev.HoldEnded, why=why, **_about(step.state, hold))
+
+
+def time_holds(step: Step, m: ms.AgentQueued) -> None:
+    """Stop the time of an agent's holds while it waits to be called, and start it again with the call."""
+    own = [hold for hold in step.state.holds if hold.agent == m.agent]
+    if not m.is_waiting and own:
+        step.emit(ev.HoldsResumed, agent=m.agent)
+    elif any(step.state.due_of(hold) is not None for hold in own):
+        step.emit(ev.HoldsPaused, agent=m.agent)
 
 
 def holds_due(step: Step) -> None:

@@ -532,7 +532,8 @@ def _record_absence(step: Step, m: ms.VoterAbsent) -> None:
         or _not_in(proposal, m.agent)
     ):
         return
-    step.emit(ev.BallotCast, proposal=m.proposal, ballot=Ballot(Choice.ABSENT, m.why, m.agent, step.at, "lab"))
+    ballot = Ballot(Choice.ABSENT, m.why, m.agent, step.at, "lab")
+    step.emit(ev.BallotCast, proposal=m.proposal, ballot=ballot, overlaps=m.overlaps)
     suspend(step, m.agent, m.why)
     settle(step, m.proposal)
 

@@ -30,6 +30,7 @@ def electorate_of_call(state: RunState, proposal: Proposal, call: ProposedCall) 
         seats=seats,
         proposer=proposal.by,
         owner=state.owner,
+        counts_owners_no=True,
         opened_at=proposal.at,
         additive=False,
         touches=(call.node,),
@@ -62,9 +63,11 @@ def people_who_decide_calls(state: RunState, node: str) -> set[str]:
 def callers_of(state: RunState, call: ProposedCall) -> tuple[str, ...]:
     """Return the agents in whose name the node of a call can speak."""
     entry = state.dag.entries.get(call.node)
+    is_member = EXECUTOR in state.seats and not state.seats[EXECUTOR].is_built_in  # the user has given it that name
+    built_in = () if is_member else (EXECUTOR,)
     if entry is None or entry.spec.agent is None:
-        return (EXECUTOR,)
-    return (EXECUTOR, entry.spec.agent)
+        return built_in
+    return (*built_in, entry.spec.agent)
 
 
 def _credit_key(state: RunState, call: ProposedCall, seats: tuple[Seat, ...]) -> str:
