@@ -18,6 +18,7 @@ from hexdag_lab.core.dag.code.identity.definition_source import without_sources
 from hexdag_lab.core.dag.code.identity.function_code import code_of
 from hexdag_lab.core.dag.code.identity.reading import Reading
 from hexdag_lab.core.dag.formats.spec_data import spec_to_data
+from hexdag_lab.core.dag.kept_code import edits_since, needs_packing
 from hexdag_lab.core.dag.node import MODELS, NodeSpec, current, live_parts
 from hexdag_lab.core.runs.attempt import content_of
 from hexdag_lab.core.runs.planners import PlannerPast
@@ -39,10 +40,19 @@ def decision_in_study(past: PlannerPast, node: str, change: Changeset) -> str:
 def with_current_code(changeset: Changeset) -> Changeset:
     """Return a change with the code of its nodes as it is now: a closure or a constant may have changed."""
     nodes = {
-        name: change if change.new is None or change.new.fn is None else NodeChange(change.old, current(change.new))
+        name: change if change.new is None else NodeChange(change.old, _as_proposed(change.new))
         for name, change in changeset.nodes.items()
     }
     return Changeset(changeset.base, nodes, changeset.edges, changeset.handling, results=changeset.results)
+
+
+def _as_proposed(spec: NodeSpec) -> NodeSpec:
+    """On the inline pool, a node of `ctx.dag` has the notebook's live function. It keeps its stored code instead."""
+    if spec.fn is None:
+        return spec
+    if spec.blob and (not needs_packing(spec) or edits_since(spec)):
+        return spec.but(fn=None, code=spec.code)
+    return current(spec)
 
 
 def portable_digest(change: Changeset) -> bytes:

@@ -315,6 +315,8 @@ class NodeSpec:
             changes = {"code": NOT_READ, "blob": None, "source": None, **changes}
         elif not changes.keys().isdisjoint({*CALLBACKS, "preview", "sample"}):  # the blob contains them
             changes = {"blob": None, **changes}
+        if self.fn is not None and not changes.keys().isdisjoint(MODELS):  # these too; without `fn`, it has to stay
+            changes = {"blob": None, **changes}
         if "params" in changes:
             changes["_data"] = None
         if "params" in changes or "code" in changes:  # nodes of the first scheme were stored without an order

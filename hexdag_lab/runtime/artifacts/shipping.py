@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import platform
 import threading
+import warnings
 from collections import OrderedDict
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
@@ -13,7 +14,15 @@ from itertools import chain
 from typing import Any
 
 from hexdag_lab.blobs import FileBlobs
-from hexdag_lab.core.base.errors import HexdagError, NotFinished, Refused, SchemaError, StoreUnavailable, error_with_fix
+from hexdag_lab.core.base.errors import (
+    HexdagError,
+    NotAllowed,
+    NotFinished,
+    Refused,
+    SchemaError,
+    StoreUnavailable,
+    error_with_fix,
+)
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.limits import check_params
 from hexdag_lab.core.dag.changeset import Changeset, Handling, NodeChange
@@ -23,6 +32,7 @@ from hexdag_lab.core.dag.code.source.definitions import NodeSource
 from hexdag_lab.core.dag.code.source.text_nodes import is_text
 from hexdag_lab.core.dag.code_change import renewed, same_node
 from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.kept_code import edits_since, needs_packing, newly_named_globals
 from hexdag_lab.core.dag.node import NodeSpec, all_current, current, live_parts
 from hexdag_lab.core.machine.execution.pruning import PRUNED
 from hexdag_lab.core.machine.queues.listing import is_listing
@@ -67,6 +77,7 @@ class Shipping:
         self._size = 0
         self._blob_names: dict[str, str] = {}  # by the hash of plain code, which is all that a worker knows
         self._last: tuple[Dag, Dag, set[str]] | None = None  # a graph, the same with shipped code, and that code
+        self._warned: dict[Any, Any] = {}  # lets `warnings` show each text once
         self._lock = threading.Lock()
 
     # -- code
@@ -227,11 +238,54 @@ class Shipping:
         return shipped
 
     def changeset(self, changeset: Changeset) -> Changeset:
-        """A changeset whose new specs have the current code, and refer to it as stored."""
+        """A changeset whose new specs refer to their stored code.
+
+        A spec that was taken from a run or a proposal keeps the code that it has there. The others get the current one.
+        """
         new = {name: change.new for name, change in changeset.nodes.items() if change.new is not None}
-        shipped = dict(zip(new, self._specs(all_current(new.values())), strict=True))
+        shipped = self._with_kept_code(new)
+        others = [name for name in new if name not in shipped]
+        shipped.update(zip(others, self._specs(all_current(new[name] for name in others)), strict=True))
         nodes = {name: NodeChange(change.old, shipped.get(name)) for name, change in changeset.nodes.items()}
         return replace(changeset, nodes=nodes, target=None, reason="", in_reply_to="")
+
+    def _with_kept_code(self, specs: Mapping[str, NodeSpec]) -> dict[str, NodeSpec]:
+        """Return those specs that keep their stored code. Warns if this process has other code for them by now."""
+        checked = set[str]()
+        edits_by_code: dict[str, list[str]] = {}  # the nodes of a sweep share their code
+        kept = {}
+        for name, spec in specs.items():
+            if not spec.blob or not self._is_signed(spec.blob) or not self._renew_code(spec.blob, checked):
+                continue
+            check_params(spec.name, spec.params)
+            is_first = spec.blob not in edits_by_code
+            if is_first:
+                edits_by_code[spec.blob] = edits_since(spec)
+            edits = edits_by_code[spec.blob]
+            if not edits and needs_packing(spec):
+                continue
+            if edits and (missing := newly_named_globals(spec)):
+                text = f"{name}: its new parameters use {', '.join(missing)}, which its stored code lacks"
+                fix = f"reload({spec.code.name}) first, which also proposes your edit of {', '.join(edits)}"
+                raise error_with_fix(SchemaError, text, rule="unstored-global", fix=fix)
+            if edits and is_first:
+                self._warn_of_edits(spec, edits)
+            kept[name] = self.with_classes(spec)
+        return kept
+
+    def _is_signed(self, reference: str) -> bool:
+        """Whether this lab has stored the code. A node may also come from a run of another lab."""
+        try:
+            self.key.code_digest(reference)
+        except NotAllowed:
+            return False
+        return True
+
+    def _warn_of_edits(self, spec: NodeSpec, edits: list[str]) -> None:
+        text = f"this change keeps the stored code of {spec.name}, without your edit of {', '.join(edits)}"
+        fix = f"reload({spec.code.name}) on the run or queue proposes that edit"
+        # An agent's thread has no line of the user's code to name.
+        warnings.warn_explicit(f"{text}; {fix}", UserWarning, f"a change of {spec.name}", 0, registry=self._warned)
 
     def sign(self, changeset: Changeset) -> Changeset:
         """A changeset from one of the lab's workers, with signed references to its code."""
