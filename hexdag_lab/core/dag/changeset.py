@@ -206,7 +206,10 @@ class Changeset:
         Example:
             >>> hx.Changeset.on(run.dag).replace_node("fit", fit_faster, running="restart", finished="rerun")
         """
-        node = current(node) if isinstance(node, NodeSpec) else node  # a spec may hold the code from before an edit
+        # A spec may hold the code from before an edit. One that was made from a run's node keeps its stored code,
+        # unless it is that very node: then only new code can be meant.
+        if isinstance(node, NodeSpec) and (node.blob is None or node is self._target.nodes.get(name_of(name))):
+            node = current(node)
         return self._then(self._target.replace_node(name, node), name_of(name), running, finished)
 
     def remove_node(self, name: Any, *, running: Running = "refuse", finished: Finished = "refuse") -> Changeset:
