@@ -19,6 +19,9 @@ from .request import ModelRequest
 
 MAIL = "MAIL"  #: stands as the method of a mail
 _READING_METHODS = ("GET", "HEAD", "OPTIONS", "CONNECT", "PROPFIND", "QUERY", "REPORT", "SEARCH")
+#: Each PUT to these adds its `comment`: see "Update Ticket" and "Update Request" in Zendesk's API reference.
+_ZENDESK_TICKET = re.compile(r"/api/v2/(tickets|requests)/[^/]+/?$")
+_COMMENT_FIELD = re.compile(rb'"comment"\s*:\s*[{"]')
 #: Of a path. A longer one may be a webhook's secret, unless it is a method such as "chat.postMessage".
 _PLAIN_SEGMENT = re.compile(r"[\w.-]{0,15}|[a-z]{1,15}(\.[A-Za-z]{1,15}){1,2}")
 
@@ -71,10 +74,23 @@ class Outgoing:
 
     @property
     def needs_body(self) -> bool:
-        """Whether only its body tells if it writes. An upload may be of any size, and is never read."""
-        if self.method != "POST" or "json" not in self.headers.get("content-type", "json"):
+        """Whether only its body tells what it does. An upload may be of any size, and is never read."""
+        if "json" not in self.headers.get("content-type", "json"):
             return False
+        if self.method != "POST":
+            return self._updates_ticket
         return format_of(self.path) is not None or is_read_by_body(self.path)
+
+    @property
+    def _updates_ticket(self) -> bool:
+        return self.method == "PUT" and _ZENDESK_TICKET.search(self.path) is not None
+
+    @property
+    def is_idempotent(self) -> bool:
+        """Whether sending it twice does no more than sending it once. Ask before `forget_body`."""
+        if self._updates_ticket:  # a body that was not seen may have a comment
+            return bool(self.body) and not _COMMENT_FIELD.search(self.body)
+        return self.method in ("PUT", "DELETE")
 
     @cached_property
     def model_request(self) -> ModelRequest | None:

@@ -136,6 +136,12 @@ class StepTracker:
         """One of its steps is handed its result."""
         self.arrived[key] = self.moved_at = time.monotonic()
 
+    def open_steps(self) -> list[StepHandle]:
+        """Return its tool calls and questions that have not ended, with those inside its tools."""
+        handles = [handle for handle in list(self.handles) if isinstance(handle, StepHandle)]
+        inner = (step for handle in handles if handle.inside is not None for step in handle.inside.open_steps())
+        return [*handles, *inner]
+
     def wait_kind(self) -> WaitReason:
         """Return what all its steps wait for; empty if one does not wait."""
         kinds = {handle.wait_kind() for handle in list(self.handles)}
@@ -211,6 +217,10 @@ class StepHandle(AnyStepHandle):
         self.intent, self.decision, self.arguments = intent, decision, arguments
         self.has_request = False
         self.held_at: float | None = None
+
+    @property
+    def is_decided(self) -> bool:
+        return self.decision.done() and not self.decision.cancelled()
 
 
 Ticket = AnyStepHandle  # its name until 0.8

@@ -75,6 +75,45 @@ def test_each_library_has_its_key_checked_before_it_is_sent(lab, shop, library, 
     assert (len(asked), len(shop.seen)) == (asks, 2 - asks)
 
 
+@hx.tool
+def put(url, body, library):
+    if (status := send(library, url, "PUT", body)) >= 400:
+        raise RuntimeError(status)
+
+
+@hx.node(name="work", retries=1, backoff=0)
+def putting(url, body, library="httpx"):
+    put(url, body, library)
+
+
+REPLY = {"ticket": {"comment": {"body": "We have refunded $40."}}}
+SOLVED = {"ticket": {"status": "solved", "subject": 'About your "comment": "late"', "comment": None}}
+
+
+@pytest.mark.parametrize("library", HTTP_LIBRARIES)
+@pytest.mark.parametrize(("body", "asks"), [(REPLY, 1), (SOLVED, 0)], ids=["reply", "solved"])
+def test_a_put_that_adds_a_comment_to_a_ticket_is_no_harmless_repeat(lab, shop, library, body, asks):
+    shop.statuses.append(504)
+    run = start(lab, putting, url=f"{shop.url}/api/v2/tickets/7.json", body=body, library=library)
+    assert (len(run.wait_for_inbox(PATIENCE)), len(shop.seen)) == (asks, 2 - asks)
+
+
+@pytest.mark.parametrize(
+    ("path", "asks"),
+    [
+        ("tickets/7", 1),
+        ("tickets/update_many.json?ids=7,8", 1),
+        ("requests/7", 1),
+        ("tickets/7/tags", 0),
+        ("notes/7", 0),
+    ],
+)
+def test_a_comment_counts_only_where_each_put_adds_one(lab, shop, path, asks):
+    shop.statuses.append(504)
+    run = start(lab, putting, url=f"{shop.url}/api/v2/{path}", body=REPLY)
+    assert len(run.wait_for_inbox(PATIENCE)) == asks
+
+
 @pytest.mark.parametrize(("answer", "sent"), [("it was done", 1), ("run it again", 2), ("it failed", 2)])
 def test_one_answer_settles_a_stopped_repeat_also_after_a_restart(restartable, shop, answer, sent):
     shop.statuses.append(502)

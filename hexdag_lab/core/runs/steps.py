@@ -197,6 +197,7 @@ class StepOutcome:
         request_keys: Identify its POSTs, each with its `Idempotency-Key`. A repeat is harmless only with the same.
         wrote_nothing: Whether it has raised, and no server has accepted a write of it, or may have.
         is_declined: Whether it has also got HTTP 402, which a provider repeats for as long as it knows the key.
+        is_flagged: Whether an MCP server has flagged the error, which leaves open whether its tool has acted.
     """
 
     state: Literal["done", "raised", "unknown", "rejected"]
@@ -209,6 +210,7 @@ class StepOutcome:
     request_keys: tuple[str, ...] = ()
     wrote_nothing: bool = False
     is_declined: bool = False
+    is_flagged: bool = False
 
     @property
     def fault(self) -> str:

@@ -12,8 +12,9 @@ from hexdag_lab.core.runs.steps import StepOutcome
 from hexdag_lab.model_calls.outgoing import MAIL, Outgoing
 
 from .outcomes import MAX_CAUSES, ToolEnding
+from .result_forms import is_mcp_error
 from .scope import StepScope
-from .sent_requests import IDEMPOTENT_METHODS, SentRequests, key_of
+from .sent_requests import SentRequests, key_of
 
 #: The server, or the one behind a gateway, may have done the work. 520 and 524 are Cloudflare's 502 and 504.
 UNCERTAIN_STATUSES = frozenset({500, 502, 504, 520, 524})
@@ -47,12 +48,15 @@ def with_doubt(outcome: StepOutcome, ending: ToolEnding, inside: StepScope) -> S
     if outcome.doubt and not by_errors and _is_repeatable(sent):
         keys = {key_of(write) for write in sent.writes} - {""}
         return replace(outcome, is_repeatable=True, request_keys=tuple(sorted(keys)))
-    return outcome
+    # If an inner action was flagged, the question is about that one.
+    if outcome.doubt or inside.flagged_calls or inside.has_idempotent_hint:
+        return outcome
+    return replace(outcome, is_flagged=any(map(is_mcp_error, [ending.value, *errors])))
 
 
 def _is_repeatable(sent: SentRequests) -> bool:
     has_server_failed = any(request.status >= 500 for request in sent.all)
-    return has_server_failed and all(write.method in IDEMPOTENT_METHODS or key_of(write) for write in sent.writes)
+    return has_server_failed and all(map(key_of, sent.additive_writes))
 
 
 def after_repeat(outcome: StepOutcome, repeated: StepOutcome, *, is_stopped: bool) -> StepOutcome:
@@ -69,7 +73,8 @@ def after_repeat(outcome: StepOutcome, repeated: StepOutcome, *, is_stopped: boo
 def with_refusal(outcome: StepOutcome, ending: ToolEnding, inside: StepScope) -> StepOutcome:
     """Return the outcome of an action with the facts that can give its next try a new idempotency key."""
     sent = inside.requests or SentRequests()
-    if outcome.state != "raised" or outcome.doubt or ending.error is None or any(map(_is_accepted, sent.writes)):
+    may_have_acted = outcome.doubt or outcome.is_flagged or any(map(_is_accepted, sent.writes))
+    if outcome.state != "raised" or ending.error is None or may_have_acted:
         return outcome
     statuses = {write.status for write in sent.writes}
     statuses.update(map(_status_of, _errors_behind(ending.error)))
@@ -81,11 +86,20 @@ def warn_of_accepted_writes(outcome: StepOutcome, inside: StepScope) -> None:
     # A refund may be paid before its notice is refused.
     if outcome.state != "raised" or outcome.doubt or inside.requests is None or inside.requests.is_stopped:
         return
-    writes = (each for each in inside.requests.writes if each.method not in IDEMPOTENT_METHODS)
-    if (accepted := next(filter(_is_accepted, writes), None)) is not None:
+    if (accepted := next(filter(_is_accepted, inside.requests.additive_writes), None)) is not None:
         inside.attempt.warn_once(
             f"{inside.tool} has raised after {accepted.host} had accepted one of its writes, and a repeat sends that "
             "again. Give each write a function of its own with @hx.tool"
+        )
+
+
+def warn_of_flagged_repeat(scope: StepScope, name: str, digest: str) -> None:
+    """Warns if a model or a loop sends a call again that an MCP server has flagged in this pass."""
+    if digest in scope.root.flagged_calls:
+        scope.attempt.warn_once(
+            f"{name} is called again with the same arguments after its MCP server has reported an error, although "
+            "the first call may have acted. Check for a duplicate. Mark the tool with approve=True to be asked "
+            "first, or with idempotent=True if a repeat is harmless"
         )
 
 

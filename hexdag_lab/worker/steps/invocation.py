@@ -33,7 +33,7 @@ from hexdag_lab.worker.reporter.waits import ToolEnded
 from .arguments import digest_of, text_of
 from .bound_call import SELF, BoundCall
 from .corrections import UnfitCorrection, corrected_result, corrected_values, editable_schemas
-from .failed_actions import after_repeat, warn_of_accepted_writes, with_doubt, with_refusal
+from .failed_actions import after_repeat, warn_of_accepted_writes, warn_of_flagged_repeat, with_doubt, with_refusal
 from .injected import InjectedData, answer_present_call, read_injected
 from .outcomes import MAX_ERROR, ToolEnding, ending_of, error_line, outcome_of
 from .scope import StepScope
@@ -132,7 +132,10 @@ class Invocation:
             grant = await self._grant_for(handle)
             if grant.kind == "run":
                 runs += 1
+                if not grant.is_approved:
+                    warn_of_flagged_repeat(self._scope, self._name, self._identity.digest)
                 ending, outcome = await self._run_once(calls, handle, grant, is_first_run=runs == 1)
+                self._note_flag(outcome)
                 if outcome.state != "unknown":
                     return self._for_caller(ending, grant.correction)
                 if self._call.options.idempotent and runs == MAX_RUNS:
@@ -148,9 +151,20 @@ class Invocation:
             if grant.why:
                 self._attempt.warn_once(grant.why)
             if recorded is not None:
+                self._note_flag(grant.outcome)
                 answer_present_call(recorded.value, self._injections)
+                # After "it was done", the result is a text, which the caller of an MCP client could not read.
+                recorded = recorded._replace(value=self._call.as_result(recorded.value))
                 return self._for_caller(recorded, grant.correction)
             is_unreadable = True
+
+    def _note_flag(self, outcome: StepOutcome) -> None:
+        if not outcome.is_flagged or self._call.options.idempotent:
+            return
+        scope: StepScope | None = self._scope
+        while scope is not None:
+            scope.flagged_calls.add(self._identity.digest)
+            scope = scope.outer
 
     def _for_caller(self, ending: ToolEnding, correction: Correction | None) -> ToolEnding:
         """Applies `edited=` to a corrected call's result."""

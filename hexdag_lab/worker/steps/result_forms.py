@@ -10,12 +10,14 @@ import sys
 from collections.abc import Container
 from contextlib import suppress
 from copy import copy
+from traceback import walk_tb
 from typing import Any
 
 NOTE_FIELD = "correction"
 
+_MCP_PACKAGES = ("fastmcp", "mcp", "mcp_types")
 #: Packages whose results have `is_error`. Any other class may mean something else by it, as `httpx.Response` does.
-_WITH_ERROR_FLAG = ("autogen_core", "fastmcp", "llama_index", "mcp", "mcp_types")
+_WITH_ERROR_FLAG = ("autogen_core", "llama_index", *_MCP_PACKAGES)
 _ERROR_FLAGS = ("is_error", "isError")
 _MESSAGES = (
     ("agents", "ToolOutputText"),
@@ -53,6 +55,22 @@ def flagged_error(result: Any) -> str | None:
     if str(fields.get("status")) != "error" and not any(fields.get(flag) is True for flag in _ERROR_FLAGS):
         return None
     return _text_of([fields.get(name) for name in ("content", "result", "blocks")])
+
+
+def is_mcp_error(value: Any) -> bool:
+    """Whether a result has MCP's `isError`, or an exception stands for that."""
+    if isinstance(value, BaseException):
+        return _is_of(value, "fastmcp", "ToolError") or _is_raised_by_mcp_toolset(value)
+    if type(value) is dict:
+        return _protocol_fields(value).get("isError") is True
+    return not _packages_of(value).isdisjoint(_MCP_PACKAGES) and flagged_error(value) is not None
+
+
+def _is_raised_by_mcp_toolset(error: BaseException) -> bool:
+    """pydantic-ai turns the flag into the exceptions that any tool can raise. A protocol's error would be the cause."""
+    is_for_model = _is_of(error, "pydantic_ai", "ModelRetry") or _is_of(error, "pydantic_ai", "ToolFailed")
+    modules = [frame.f_globals.get("__name__") for frame, _ in walk_tb(error.__traceback__)]
+    return is_for_model and error.__cause__ is None and modules[-1:] == ["pydantic_ai.mcp"]
 
 
 def _protocol_fields(result: Any) -> dict[str, Any]:

@@ -198,6 +198,8 @@ class StepScope:
         receivers: For each call of `receive` under way, what is set at its end, and the jobs in which it runs.
         interrupted_threads: The ids of the LangGraph threads that have stopped at an `interrupt`.
         at_end: What is called when its code has ended, while it can still take steps.
+        flagged_calls: The digests of its actions that have ended with MCP's `isError`, also inside its tools.
+        has_idempotent_hint: Inside a tool of an MCP server, whether that server calls a repeat harmless.
     """
 
     attempt: AttemptSteps
@@ -225,6 +227,8 @@ class StepScope:
     interrupted_threads: set[str] = field(default_factory=set)
     at_end: list[Callable[[], None]] = field(default_factory=list)
     fresh_values: FreshValues = field(default_factory=FreshValues)
+    flagged_calls: set[str] = field(default_factory=set)
+    has_idempotent_hint: bool = False
 
     @cached_property
     def stand_ins(self) -> StandInUse:
@@ -266,6 +270,8 @@ class StepScope:
                         self.at_end.pop(0)()
         finally:
             self.is_over = True
+            for handle in [] if self.calls is None else self.calls.open_steps():
+                self._warn_if_undecided(handle)
             self._withdraw_requests()
             self._forget()
 
@@ -273,15 +279,33 @@ class StepScope:
         """It is no failure, because a later stage or case may resume the graph from a checkpointer on disk."""
         if not self.interrupted_threads:
             return
+        problem = f"{self._label} has ended while its LangGraph waits at an interrupt, which reaches no inbox"
+        fix = "Use @hx.tool(approve=True) in its place, or resume with Command(resume=hx.context().question(…))"
+        self._warn(f"{problem}. {fix}", topic="was interrupted")
+
+    def _warn_if_undecided(self, handle: StepHandle) -> None:
+        """A framework may swallow its own timeout, so that the node succeeds without the action."""
+        intent = handle.intent
+        is_about_to_ask = intent.needs_vote and not handle.is_decided
+        if intent.kind != "action" or not (handle.has_request or is_about_to_ask):
+            return
+        if self.attempt.signal is not None:  # the lab has ended the wait, and keeps the request open
+            return
+        problem = f"{self._label} has stopped waiting for the decision on {intent.name}, so that call was withdrawn"
+        fix = "If a timeout in its code or its framework has run out, turn that off; @hx.node(timeout=…) omits waits"
+        self._warn(f"{problem}. {fix}", topic=f"gave up on {intent.name}")
+
+    @property
+    def _label(self) -> str:
         node = self.attempt.task.node
         item = None if self.calls is None else self.calls.item
-        who = node if item is None else f"{node}[{item!r}]"
-        problem = f"{who} has ended while its LangGraph waits at an interrupt, which reaches no inbox"
-        fix = "Use @hx.tool(approve=True) in its place, or resume with Command(resume=hx.context().question(…))"
-        text = f"{problem}. {fix}"
+        return node if item is None else f"{node}[{item!r}]"
+
+    def _warn(self, text: str, *, topic: str) -> None:
+        """Each item or case gets a line in the log, and the user gets one warning for all of them."""
+        task = self.attempt.task
         self.attempt.log(text)
-        key = f"{self.attempt.task.run} {node} was interrupted"  # one warning for all its items
-        self.attempt.notify(RunNotice(key, safe(text)))
+        self.attempt.notify(RunNotice(f"{task.run} {task.node} {topic}", safe(text)))
 
     def _forget(self) -> None:
         """Threads and connections outlive their scope, and must not keep its inputs in memory."""
@@ -354,7 +378,10 @@ class StepScope:
     def obey(self, grant: StepGrant, what: str) -> None:
         """Raise if a grant ends the scope or the attempt."""
         if grant.kind == "refuse":
-            self.fail(NotAllowed(f"{what}: {grant.why}", rule="step"))
+            error = NotAllowed(f"{what}: {grant.why}", rule="step")
+            if self.root.is_over:  # a thread that was left behind does not change how its node has ended
+                raise error
+            self.fail(error)
         if grant.kind == "stop":
             self.attempt.end_with(AttemptMoved(), grant.why)
             assert self.attempt.signal is not None
@@ -362,6 +389,8 @@ class StepScope:
 
     def abandon(self, handle: StepHandle) -> None:
         assert self.attempt.calls is not None
+        if not self.root.is_over:  # otherwise its end has warned already
+            self._warn_if_undecided(handle)
         handle.close()
         self.attempt.calls.put(Abandoned(handle))
 

@@ -12,8 +12,6 @@ from hexdag_lab.model_calls.recorder import current_steps
 
 from .arguments import digest_of
 
-IDEMPOTENT_METHODS = ("PUT", "DELETE")
-
 
 class RepeatStopped(BaseException):
     """Ends a repeat that is not harmless after all. A BaseException, so that no fallback of the tool acts on it."""
@@ -26,12 +24,14 @@ class SentRequests:
         earlier_keys: If it repeats a try unasked, the `key_of` each POST of that.
 
     Attributes:
+        additive_writes: Those of its `writes` that are not idempotent by themselves.
         is_stopped: Whether it was about to send another write in place of one of those.
     """
 
     def __init__(self, earlier_keys: Iterable[str] = ()) -> None:
         self.all: list[Outgoing] = []
         self.writes: list[Outgoing] = []
+        self.additive_writes: list[Outgoing] = []
         self.is_stopped = False
         self._earlier_keys = frozenset(earlier_keys)
         self._missing_keys = set(self._earlier_keys)
@@ -40,7 +40,7 @@ class SentRequests:
         """Stops a repeat at its first new POST, unless all earlier ones were repeated: then a write is new work."""
         if not (self._missing_keys or self.is_stopped) or not _is_write(request):
             return
-        if request.method not in IDEMPOTENT_METHODS and key_of(request) not in self._earlier_keys:
+        if not request.is_idempotent and key_of(request) not in self._earlier_keys:
             self.is_stopped = True
         if self.is_stopped:
             raise RepeatStopped
@@ -50,6 +50,8 @@ class SentRequests:
         if _is_write(request):
             self.writes.append(request)
             self._missing_keys.discard(key_of(request))
+            if not request.is_idempotent:
+                self.additive_writes.append(request)
         request.forget_body()
 
 

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import asyncio
 import inspect
 import json
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
+from contextlib import suppress
 from copy import copy
 from dataclasses import make_dataclass
 from functools import partial, wraps
@@ -15,9 +17,13 @@ from typing import Annotated, Any
 
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.pickling.ship import is_async
+from hexdag_lab.support.own_traffic import own_traffic
 
 from .bound_call import ADD_TEXT, AddText, ServerTool
-from .result_forms import add_beside_artifact, add_to_content, add_to_mcp_result
+from .result_forms import add_beside_artifact, add_to_content, add_to_mcp_result, is_mcp_error
+from .scope import current_scope
+
+LISTING_SECONDS = 10.0  #: for which a failed call waits for its server's list of tools
 
 ToolFunction = Callable[..., Any]
 MarkFunction = Callable[[ToolFunction, str], ToolFunction]
@@ -148,8 +154,12 @@ def _pydantic_toolset(toolset: Any, mark: MarkFunction) -> Any:
 async def _call_in_toolset(self: Any, name: str, tool_args: dict[str, Any], ctx: Any, tool: Any) -> Any:
     fields = tool.tool_def.parameters_json_schema.get("properties", {})
     schemas = {each: field for each, field in fields.items() if _stands_alone(field)}
-    wanted = ServerTool(name, lambda arguments: self.wrapped.call_tool(name, arguments, ctx, tool), ctx.deps, schemas)
-    return await self.marked(wanted, **tool_args)
+
+    def send(arguments: dict[str, Any]) -> Any:
+        _note_hints((tool.tool_def.metadata or {}).get("annotations"))
+        return self.wrapped.call_tool(name, arguments, ctx, tool)
+
+    return await self.marked(ServerTool(name, send, ctx.deps, schemas), **tool_args)
 
 
 # -- MCP
@@ -166,18 +176,42 @@ def _mcp_client(client: Any, mark: MarkFunction) -> Any:
     if isinstance(call_tool, partial) and call_tool.func is _call_through_client:
         call_tool = call_tool.args[0]
     marked = mark(_relay(_call_server, add_to_mcp_result), type(client).__name__)
-    client.call_tool = partial(_call_through_client, call_tool, marked)
+    client.call_tool = partial(_call_through_client, call_tool, marked, client)
     return client
 
 
-async def _call_through_client(call_tool: ToolFunction, marked: ToolFunction, /, *args: Any, **kwargs: Any) -> Any:
+async def _call_through_client(
+    call_tool: ToolFunction, marked: ToolFunction, client: Any, /, *args: Any, **kwargs: Any
+) -> Any:
     bound = inspect.signature(call_tool).bind(*args, **kwargs)
 
-    def send(arguments: dict[str, Any]) -> Any:
+    async def send(arguments: dict[str, Any]) -> Any:
         bound.arguments["arguments"] = arguments
-        return call_tool(*bound.args, **bound.kwargs)
+        result = await call_tool(*bound.args, **bound.kwargs)
+        if is_mcp_error(result):
+            _note_hints(await _annotations_of(client, bound.args[0]))
+        return result
 
     return await marked(ServerTool(bound.args[0], send), **(bound.arguments.get("arguments") or {}))
+
+
+async def _annotations_of(client: Any, name: str) -> Any:
+    """Return what a server says about one of its tools; None if it says nothing, or if no step needs that."""
+    scope = current_scope()
+    if scope is None or scope.requests is None:
+        return None
+    with suppress(Exception), own_traffic():  # the caller must get its result, whatever the server does now
+        async with asyncio.timeout(LISTING_SECONDS):
+            listed = await client.list_tools()
+        tools = getattr(listed, "tools", listed)  # the Agents SDK returns a list
+        return next(tool for tool in tools if tool.name == name).annotations.model_dump(by_alias=True)
+    return None
+
+
+def _note_hints(annotations: Any) -> None:
+    scope = current_scope()
+    if scope is not None and isinstance(annotations, Mapping):
+        scope.has_idempotent_hint = any(annotations.get(hint) is True for hint in ("idempotentHint", "readOnlyHint"))
 
 
 _TOOLS: dict[tuple[str, str], Callable[[Any, MarkFunction, str], Any]] = {
