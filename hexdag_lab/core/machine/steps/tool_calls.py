@@ -25,6 +25,7 @@ from hexdag_lab.core.runs.value import ValueRef
 from .announced import AGAIN, ONLY_REPLAY, AnnouncedStep, drop
 from .doubts import Doubt, ask_about, doubt_about, is_harmless_to_repeat, shared_question
 from .equal_calls import match_by_injected
+from .flagged_errors import flagged_try
 from .idempotency_keys import new_idempotency_key
 from .other_scopes import ask_about_other_scopes
 from .record import StepEntry
@@ -83,7 +84,7 @@ class AnnouncedCall(AnnouncedStep):
             return self._replay(recorded)
         if action is not None and not self._has_raised():
             return self._repeat(action, asked)
-        failed = self.current.failed_try(self.intent)
+        failed = flagged_try(self.current, self.intent) or self.current.failed_try(self.intent)
         if failed is not None and failed.has_raised_in_doubt:
             return self._repeat(failed, asked)
         if self.intent.place.stage:
