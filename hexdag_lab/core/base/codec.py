@@ -9,8 +9,8 @@ from __future__ import annotations
 
 import json
 from binascii import a2b_base64, b2a_base64
-from collections.abc import Callable, Mapping
-from dataclasses import MISSING, dataclass, field, fields
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import MISSING, Field, dataclass, field, fields
 from enum import Enum
 from fractions import Fraction
 from functools import cache, partial
@@ -97,7 +97,33 @@ def _with_methods(made: type[T], own: Mapping[str, Any]) -> type[T]:
     for name, method in (("__eq__", equal), ("__hash__", hashed), ("__repr__", _text)):
         if own.get(name) is None:  # Python sets `__hash__` to None where a class only has `__eq__`
             setattr(made, name, method)
+    if "__setstate__" not in own:
+        made.__setstate__ = _state_setter(made)  # type: ignore[attr-defined]  # `dataclass` has added one
     return made
+
+
+def _state_setter(made: Any) -> Callable[[Any, Sequence[Any]], None]:
+    """Return the `__setstate__` of a record. It gives their defaults to the fields that an older pickle lacks.
+
+    A pickle has the values by position, so a new field has to be the last one of its record."""
+    own_fields = fields(made)
+
+    def set_state(self: Any, state: Sequence[Any]) -> None:
+        # A subclass from a notebook was pickled with its list of fields, which then lacks the new one too.
+        values = {one.name: value for one, value in zip(fields(self), state, strict=False)}
+        defaults = {one.name: _default_of(one, made) for one in own_fields if one.name not in values}
+        for name, value in (values | defaults).items():
+            object.__setattr__(self, name, value)
+
+    return set_state
+
+
+def _default_of(new_field: Field[Any], made: type) -> Any:
+    if new_field.default_factory is not MISSING:
+        return new_field.default_factory()
+    if new_field.default is MISSING:
+        raise SchemaError(f"this pickle of a {made.__name__} lacks its field {new_field.name}; make the value again")
+    return new_field.default
 
 
 @recursive_repr()
