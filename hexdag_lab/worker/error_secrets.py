@@ -9,7 +9,7 @@ from itertools import islice
 from types import ModuleType
 from typing import Any
 
-from hexdag_lab.core.base.secrets import secrets_among
+from hexdag_lab.core.base.secrets import named_secrets, secrets_among
 from hexdag_lab.core.dag.code.own_code import is_library_file
 
 from . import model_settings
@@ -36,7 +36,7 @@ def _secrets_in(names: Mapping[Any, Any], depth: int) -> Iterator[str]:
         if type(name) is not str or name.startswith("__"):
             continue
         if type(value) is str:
-            yield from secrets_among({name: value})
+            yield from named_secrets({name: value})
         elif depth and type(value) is dict and len(value) <= MAX_ITEMS:
             yield from _secrets_in(value, depth - 1)
         elif depth and _is_own_module(value):

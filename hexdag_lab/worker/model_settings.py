@@ -17,7 +17,7 @@ from typing import Any, NamedTuple
 
 import cloudpickle
 
-from hexdag_lab.core.base.secrets import MIN_KNOWN_LENGTH, secrets_among
+from hexdag_lab.core.base.secrets import MIN_KNOWN_LENGTH, named_secrets
 from hexdag_lab.core.runs.surroundings import NOT_COPIED
 from hexdag_lab.pickling.loop_connections import separate_by_loop
 from hexdag_lab.pickling.settings.values import attributes_of, secrets_in
@@ -180,9 +180,9 @@ def secrets() -> Iterator[str]:
     for library in _LIBRARIES:
         for name, setting in _settings_of(library).items():
             if isinstance(key := getattr(setting.value, "api_key", None), str):
-                yield from secrets_among({"api_key": key})
+                yield from named_secrets({"api_key": key})
             elif isinstance(setting.value, str):
-                yield from secrets_among({name: setting.value})
+                yield from named_secrets({name: setting.value})
 
 
 class _AppliedSetting(NamedTuple):

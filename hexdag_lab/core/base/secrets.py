@@ -96,6 +96,7 @@ _FOREIGN_SETTING = re.compile(
 _HINT = re.compile(rf"{_STEM}|(?i:bearer|login)|://| -[apu]|--user|oracle:|curl ")
 _PART_OF_HINT = re.compile(r"key|auth|credential|pa[st]|pw|secret|token|sig|cookie|bearer|login|://| -|--|oracle:")
 _MIN_KEY_LENGTH = 20  #: of all that `_KNOWN_KEY` finds
+_MIN_VARIABLE_KEY_LENGTH = 16  #: of any value that counts as a key in an environment variable `…_KEY`
 
 IsSecret = Callable[[str, str], bool]
 """Tells from a name and a value whether that is a secret."""
@@ -128,6 +129,18 @@ def is_named_secret(name: str, value: str) -> bool:
     return bool(_RANDOM.fullmatch(value) or (is_like_variable and re.fullmatch(r"[a-z\d]{16,}", value)))
 
 
+def is_secret_variable(name: str, value: str) -> bool:
+    """Return whether a text is a secret in an environment variable of this name."""
+    return is_named_secret(name, value) or _is_long_key(name, value)
+
+
+def _is_long_key(name: str, value: str) -> bool:
+    """In the environment, a key may have any format, such as `id.secret` or a pass phrase. No code runs on its mask."""
+    if not name.upper().endswith("_KEY") or _ORDINARY_NAME.search(snake_case(name)):
+        return False
+    return len(value) >= _MIN_VARIABLE_KEY_LENGTH and re.search(r"[\d ]", value) is not None
+
+
 def has_key_or_login(text: str) -> bool:
     """Return whether a text has a well-known kind of key, or a URL with a password."""
     return _masked_by_look(text) != text
@@ -135,7 +148,13 @@ def has_key_or_login(text: str) -> bool:
 
 def secrets_among(variables: Mapping[str, str]) -> list[str]:
     """Return the values of those environment variables that are secrets."""
-    long = ((name, value) for name, value in variables.items() if len(value) >= MIN_KNOWN_LENGTH)
+    keys = [value for name, value in variables.items() if _is_long_key(name, value)]
+    return list(dict.fromkeys([*named_secrets(variables), *keys]))
+
+
+def named_secrets(texts: Mapping[str, str]) -> list[str]:
+    """Return those texts that are secrets under their names, which may be those of settings or of Python variables."""
+    long = ((name, value) for name, value in texts.items() if len(value) >= MIN_KNOWN_LENGTH)
     return [value for name, value in long if is_named_secret(name, value) and not value.startswith("/")]  # as in PWD
 
 

@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from functools import lru_cache
 
-from hexdag_lab.core.base.secrets import HIDDEN, has_key_or_login, is_named_secret, is_secret_name
+from hexdag_lab.core.base.secrets import HIDDEN, has_key_or_login, is_secret_name, is_secret_variable
 
 from .attempt import Task
 from .settings import AssignedSetting, without_secret
@@ -56,7 +56,7 @@ def held_variables(environment: Mapping[str, str]) -> dict[str, str]:
 def _held_text(name: str, value: str) -> str:
     if _OF_THE_SESSION.fullmatch(name):
         return HIDDEN
-    is_secret = is_secret_name(name) or is_named_secret(name, value) or has_key_or_login(value)
+    is_secret = is_secret_name(name) or is_secret_variable(name, value) or has_key_or_login(value)
     return without_secret(value) if is_secret else value
 
 

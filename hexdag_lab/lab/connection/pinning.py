@@ -80,7 +80,8 @@ def _settings_input(
     running = pins.get(pin_name(state.inputs))
     if SETTINGS in state.inputs and running is not None and running.directory == now.directory:
         approved = connection.shipping.read(state.inputs[SETTINGS]).split("\n")
-        if drift.without_directory(approved) == drift.without_directory(lines):
+        before, after = (drift.without_keys(drift.without_directory(side), running, now) for side in (approved, lines))
+        if before == after:
             return {SETTINGS: state.inputs[SETTINGS]}
     return {SETTINGS: connection.shipping.keep("\n".join(lines))} if lines else {}
 

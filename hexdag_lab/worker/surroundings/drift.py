@@ -11,7 +11,7 @@ from difflib import unified_diff
 from hashlib import sha256
 from types import ModuleType
 
-from hexdag_lab.core.base.secrets import is_secret_name
+from hexdag_lab.core.base.secrets import HIDDEN, is_secret_name
 from hexdag_lab.core.dag.code.identity.clients.history import texts_of
 from hexdag_lab.core.dag.code.secrets import masked_code
 from hexdag_lab.core.runs.pinned import held_variables, is_only_secret
@@ -52,7 +52,10 @@ def process_changes(old: Surroundings, now: Surroundings, code: bytes) -> Iterat
         yield f"{_DIRECTORY}{now.directory}"
     variables = held_variables(now.environment)
     for name in changed_variables(old, now, code):
-        yield _line(f"os.environ[{name!r}]", repr(variables[name]) if name in variables else _UNSET)
+        if name in variables:
+            yield _line(_variable(name), repr(variables[name]))
+        else:
+            yield _line(_variable(name), repr(HIDDEN) if name in now.environment else _UNSET)
     before = _shown_settings(old)
     after = _shown_settings(now)
     secret = {str(setting.place) for setting in (*old.assigned, *now.assigned) if is_only_secret(setting)}
@@ -67,6 +70,20 @@ def process_changes(old: Surroundings, now: Surroundings, code: bytes) -> Iterat
 def without_directory(lines: Iterable[str]) -> list[str]:
     """Return the lines of `process_changes` that still hold after the project has moved."""
     return [line for line in lines if not line.startswith(_DIRECTORY)]
+
+
+def without_keys(lines: Iterable[str], running: Surroundings, now: Surroundings) -> list[str]:
+    """Return the lines of `process_changes` that are not about a variable with a key both in a version and now.
+
+    Such a key needs no proposal, even if an earlier release did not know it for one, and gave it a line."""
+    held = held_variables(running.environment) | held_variables(now.environment)
+    keys = (running.environment.keys() & now.environment.keys()) - held.keys()
+    starts = tuple(_line(_variable(name), "") for name in keys)
+    return [line for line in lines if not line.startswith(starts)]
+
+
+def _variable(name: str) -> str:
+    return f"os.environ[{name!r}]"
 
 
 def _shown_settings(surroundings: Surroundings) -> dict[str, str]:

@@ -12,13 +12,14 @@ from functools import lru_cache
 from inspect import getattr_static
 from typing import Any, NamedTuple
 
-from hexdag_lab.core.base.secrets import HIDDEN, MIN_KNOWN_LENGTH, is_named_secret, secrets_among
+from hexdag_lab.core.base.secrets import HIDDEN, MIN_KNOWN_LENGTH, is_named_secret, is_secret_variable, secrets_among
 from hexdag_lab.core.dag.code.syntax import attribute_chain, run_at_once
 
 from .clients.history import PastStatement, StatementHistory
 
 _SECRET_READERS = frozenset({"getpass", "get_password", "get_secret", "get_secret_value"})
 _LOOKUPS = frozenset({"environ", "get_key", "getenv", "secrets", "userdata"})  #: these take a setting's name
+_ENVIRONMENT = frozenset({"environ", "getenv"})
 _WORD = re.compile(r"[A-Za-z]{,15}")  #: a password such as "postgres" is in other texts by chance
 _FILE = "dotenv_values"  #: returns a whole file of secrets
 _CERTAIN = "secret"  #: the label of what is a secret whatever it looks like
@@ -40,7 +41,8 @@ class SecretGlobals:
         """Records the value of a hinted variable as a secret, if it is one."""
         if hint.field:
             value = value.get(hint.field) if type(value) is dict else getattr_static(value, hint.field, None)
-        if type(value) is str and value and is_named_secret(hint.label, value):
+        is_secret = is_secret_variable if hint.is_from_environment else is_named_secret
+        if type(value) is str and value and is_secret(hint.label, value):
             if len(value) >= MIN_KNOWN_LENGTH and not _WORD.fullmatch(value):
                 self._texts.append(value)
             elif not hint.is_use:
@@ -76,6 +78,7 @@ class _Hint(NamedTuple):
     label: str
     field: str = ""  # if only this item or attribute has the value
     is_use: bool = False
+    is_from_environment: bool = False
 
 
 @lru_cache(maxsize=4096)
@@ -94,10 +97,9 @@ def _hints_in(statement: PastStatement) -> tuple[_Hint, ...]:
                 continue
         for target, value in pairs:
             if isinstance(target, ast.Name):
-                hints += [_Hint(target.id, label) for label in (target.id, *_labels_of(value))]
-                hints += [
-                    _Hint(target.id, label, field) for field, part in _fields_of(value) for label in _labels_of(part)
-                ]
+                hints.append(_Hint(target.id, target.id))
+                for field, part in [("", value), *_fields_of(value)]:
+                    hints += _hints_from(part, target.id, field)
     for node in ast.walk(statement.tree):
         match node:
             case ast.keyword(str(label), ast.Name(variable)) if label.endswith(("api_key", "password")):
@@ -113,14 +115,15 @@ def _fields_of(value: ast.expr) -> list[tuple[str, ast.expr]]:
     return [(keyword.arg, keyword.value) for keyword in getattr(value, "keywords", ()) if keyword.arg]
 
 
-def _labels_of(value: ast.expr) -> Iterator[str]:
-    """Yield the names of the settings that an expression reads."""
+def _hints_from(value: ast.expr, variable: str, field: str) -> Iterator[_Hint]:
+    """Yield a hint for each setting that the value of a variable, or of its field, is read from."""
     for node in ast.walk(value):
         match node:
             case ast.Call(called) if attribute_chain(called)[-1:] == (_FILE,):
-                yield _FILE
+                yield _Hint(variable, _FILE, field)
             case ast.Call(called) if not _SECRET_READERS.isdisjoint(attribute_chain(called)[-1:]):
-                yield _CERTAIN
+                yield _Hint(variable, _CERTAIN, field)
             case ast.Call(owner, [ast.Constant(str(label)), *_]) | ast.Subscript(owner, ast.Constant(str(label))):
-                if label.isupper() or not _LOOKUPS.isdisjoint(attribute_chain(owner)):
-                    yield label
+                chain = attribute_chain(owner)
+                if label.isupper() or not _LOOKUPS.isdisjoint(chain):
+                    yield _Hint(variable, label, field, is_from_environment=not _ENVIRONMENT.isdisjoint(chain))
