@@ -430,6 +430,7 @@ class Lab:
         policy: Policy | Preset | None = None,
         tool_policy: Policy | Preset | None = None,
         group: str | None = None,
+        ignore: Sequence[str] | None = None,
     ) -> Queue:
         """Make or open a queue, in which cases keep arriving, and each is handled once.
 
@@ -452,6 +453,8 @@ class Lab:
             tool_policy: Whose votes decide the calls of tools that need approval.
             group: The field of a case's value that says what it belongs to. The cases of a group run in turn, and the
                 one that runs can take the next with `RunContext.receive`. Once given, it cannot change.
+            ignore: Fields that may differ when a key comes again, such as a signed link. They replace no request and
+                flag no case. A case that still waits takes their values.
 
         Raises:
             Refused: If another kind of run has this name, or if cases cannot go through the graph one by one.
@@ -465,7 +468,15 @@ class Lab:
         graph = state.dag if dag is None else with_current_code(dag)
         old = None if state.queue is None else state.queue.terms
         terms = checked_terms(
-            graph, old, source=source, every=every, concurrency=concurrency, allow=allow, budget=budget, group=group
+            graph,
+            old,
+            source=source,
+            every=every,
+            concurrency=concurrency,
+            allow=allow,
+            budget=budget,
+            group=group,
+            ignore=ignore,
         )
         given = {composed(key): value for key, value in (inputs or {}).items()}
         shipped_tests = None if tests is None else ship_tests(connection, tests, graph, terms.source)

@@ -11,7 +11,9 @@ from hexdag_lab.core.base.errors import InvalidAnswer
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.question import WAS_DONE, Question
+from hexdag_lab.runtime.publish.call_messages import describe_messages, doubted_call
 from hexdag_lab.runtime.publish.question_view import QuestionView
+from hexdag_lab.runtime.publish.run_view import RunView
 
 from .connection.connection import BallotSaved, Connection
 from .kernel import public_names
@@ -43,6 +45,17 @@ class QuestionHandle(QuestionView):
     @property
     def _question(self) -> Question:
         return self._state.questions[self._id]
+
+    @property
+    def text(self) -> str:
+        """The text of the question. About an action of a case, it also has the messages that the case has not read."""
+        state = self._state
+        call = doubted_call(state, self._question)
+        if call is None:
+            return super().text
+        cases = RunView(state, self._connection.client.reader(self._run_id)).cases
+        messages = describe_messages(cases, call)
+        return f"{super().text} In its group: {messages}" if messages else super().text
 
     @property
     def view(self) -> QuestionView:

@@ -7,6 +7,7 @@ import re
 from collections.abc import Container, Iterable, Iterator, Mapping
 from dataclasses import replace
 from datetime import date
+from functools import partial
 from hashlib import sha256
 from math import isnan
 from numbers import Number
@@ -16,6 +17,7 @@ from uuid import UUID
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.base.field_types import brief
 from hexdag_lab.core.base.wording import size
+from hexdag_lab.core.runs.case_fields import field_digests, is_inline_json
 from hexdag_lab.core.runs.cases import NO_VALUE, NOT_READ, NewCase
 from hexdag_lab.core.runs.failure import Failure
 
@@ -23,7 +25,7 @@ from . import stored, values
 from .case_keys import case_key, group_of, keyed_cases
 from .content_ids import ID_LENGTH, UNSTABLE, ContentIds
 from .original import Original, UncopiedValue, original
-from .shown_fields import with_fields
+from .shown_fields import fields_of, with_fields
 
 MAX_CASE = 10_000_000  #: bytes of one case's value
 MAX_INLINE = 8_000  #: bytes of a value in the journal; a larger one is a blob
@@ -60,7 +62,9 @@ def _offer(key: str, value: Any, made: Original, put: stored.WriteBlob | None, i
     kept = made.kept() if put is None or made.size <= MAX_INLINE else stored.write(made, put)
     fields = field_texts(value, ids)
     text_digest = sha256(json.dumps(fields, sort_keys=True).encode()).hexdigest()[:ID_LENGTH] if fields else ""
-    return NewCase(key, with_fields(kept, value), _stable_id(value, ids), text_digest)
+    record = None if is_inline_json(kept) else fields_of(value)
+    digests = field_digests(record or {}, partial(_stable_id, ids=ids))
+    return NewCase(key, with_fields(kept, value), _stable_id(value, ids), text_digest, field_digests=digests)
 
 
 def _with_group(offer: NewCase, value: Any, field: str) -> NewCase:
@@ -104,6 +108,8 @@ def batches(cases: Iterable[NewCase], max_bytes: int) -> Iterator[tuple[NewCase,
         needed = CASE_OVERHEAD + 4 * len(json.dumps(case.key)) + 2 * in_row
         if case.group or case.failure is not None:
             needed += GROUP_OVERHEAD + 4 * len(json.dumps([case.group, str(case.failure)]))
+        if case.field_digests:
+            needed += 4 * len(json.dumps(case.field_digests))
         if batch and used + needed > max_bytes:
             yield tuple(batch)
             batch = []

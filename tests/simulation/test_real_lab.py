@@ -6,9 +6,9 @@ A failure lists what the user did, below the call that plays it again.
 import pytest
 
 from hexdag_lab.core.machine.queues import commands, requests
+from hexdag_lab.core.machine.steps import decisions
 from hexdag_lab.core.machine.steps.passes import ScopePass
 from hexdag_lab.core.machine.steps.record import StepEntry
-from hexdag_lab.core.machine.steps.tool_calls import AnnouncedCall
 from hexdag_lab.core.runs.dry_run import DryRun
 from hexdag_lab.runtime.leader import archiving
 from tests.depth import either
@@ -54,7 +54,7 @@ class WithGatewayTimeout(Machine):
     [
         (StepEntry, "has_raised_in_doubt", False, ["decide_all"], "repeated"),
         (ScopePass, "left_out", lambda *_: [], ["finish", "edit_prompt"], "repeated"),
-        (AnnouncedCall, "_has_code_of", lambda *_: True, ["edit_tool"], "not approved"),
+        (decisions, "_has_code_of", lambda *_: True, ["edit_tool"], "not approved"),
     ],
 )
 def test_the_oracle_notices_a_rule_that_is_switched_off(monkeypatch, owner, name, fault, moves, law):

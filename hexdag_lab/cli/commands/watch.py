@@ -20,7 +20,6 @@ from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.base.wording import counted, listed
 from hexdag_lab.core.machine.explain.dry_runs import marked
-from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.steps.doubts import with_same_cause
 from hexdag_lab.core.proposals.proposal import ProposalState, run_of
 from hexdag_lab.core.runs.run import RunStatus
@@ -224,7 +223,7 @@ def _inbox(options: argparse.Namespace) -> None:
                 continue
             if proposal.kind == "question":
                 if proposal.id not in shown_questions:
-                    shown_questions |= _print_question(proposal.run_state, proposal.id, viewer, is_full=options.full)
+                    shown_questions |= _print_question(lab, proposal.id, viewer, is_full=options.full)
                 continue
             run = lab.open_run(run_of(proposal.id))
             state = run.view.state
@@ -257,14 +256,18 @@ def _describe_inbox(own: int, others: int, viewer: str, *, has_by: bool) -> str:
     return safe_line(text)
 
 
-def _print_question(state: RunState, id_: str, viewer: str, *, is_full: bool) -> set[str]:
+def _print_question(lab: Lab, id_: str, viewer: str, *, is_full: bool) -> set[str]:
     """Print a question, and return the ids of the others that are on its card."""
+    from hexdag_lab.runtime.publish.run_view import reader_of
     from hexdag_lab.views.render import terminal, terminal_calls
 
     console = screen()
+    view = lab.open_run(run_of(id_)).view
+    state = view.state
     question = state.questions[id_]
-    card = terminal_calls.doubts_card(state, question, min(console.width, terminal.WIDEST_CARD), is_full=is_full)
-    console.print(card or terminal.question(state, id_, time.time(), viewer))
+    width = min(console.width, terminal.WIDEST_CARD)
+    card = terminal_calls.doubts_card(state, question, width, is_full=is_full, read=reader_of(view))
+    console.print(card or terminal.question(state, id_, time.time(), viewer, reader_of(view)))
     return {other.id for other in with_same_cause(question, state.open_questions())}
 
 

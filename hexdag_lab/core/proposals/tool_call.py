@@ -14,7 +14,10 @@ from hexdag_lab.core.runs.steps import call_text
 
 MAX_SPEAKERS = 3  #: that a title names
 NEW_MESSAGE = "a new or edited message has come"
+EARLIER_NO = "An equal call was rejected before"
 REPLACED = "replaced"  #: the rule by which a vote is refused that has not seen it
+
+EditedField = tuple[str, str]  #: the key of a message, and the name of its field
 
 
 @record
@@ -58,6 +61,8 @@ class ProposedCall:
             and `original` is the first of them.
         earlier_correction: What the approver of such a request had changed. It is only shown.
         speaker: The name of the agent that asks. It is only shown, too, and no signature covers it.
+        edited_fields: The edits of messages that have replaced its requests.
+        earlier_no: Who has rejected an equal call in the latest such vote, and why.
     """
 
     node: str
@@ -83,11 +88,13 @@ class ProposedCall:
     original: str = ""
     earlier_correction: Correction | None = None
     speaker: str = ""
+    edited_fields: tuple[EditedField, ...] = ()
+    earlier_no: str = ""
 
     def without_text(self) -> ProposedCall:
         """Return it for those who do not vote on it."""
-        call = replace(self, arguments="", injected="", done_before=(), earlier=None, editable="")
-        return replace(call, first_message="", last_message="", earlier_correction=None)
+        call = replace(self, arguments="", injected="", done_before=(), earlier=None, editable="", earlier_no="")
+        return replace(call, first_message="", last_message="", earlier_correction=None, edited_fields=())
 
     def __str__(self) -> str:
         return call_text(self.name, self.arguments)
@@ -115,10 +122,14 @@ def only_by_its_node(proposal: str, what: str) -> Refused:
     return Refused(text, rule="tool-call", fix=fix)
 
 
-def replaced_call(proposal: str, latest: str) -> AlreadyDecided:
-    """Return the refusal of a vote on a request that a message has replaced."""
+def replaced_call(proposal: str, latest: str, edits: str = "") -> AlreadyDecided:
+    """Return the refusal of a vote on a request that a message has replaced. `edits` describes the edited fields."""
     text = f"no vote on {proposal} counts any longer, because {NEW_MESSAGE} since it was made"
-    return AlreadyDecided(text, rule=REPLACED, fix=f"read the messages on {latest}, which replaces it, and vote there")
+    fix = f"read the messages on {latest}, which replaces it, and vote there"
+    if edits:
+        text = f"{text}: {edits}"
+        fix = f"{fix}. If such a field changes by itself, as a signed link does, name it in lab.queue(…, ignore=[…])"
+    return AlreadyDecided(text, rule=REPLACED, fix=fix)
 
 
 def unread_call(proposal: str, voter: str) -> Refused:

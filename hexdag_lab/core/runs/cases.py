@@ -45,6 +45,7 @@ class QueueTerms:
         allow: The hosts to which the tests of its proposals may write.
         budget: As `Lab.queue` last gave it. Only an edit lowers the limits, so an old cell undoes no increase.
         group: The field of a case's value that names its group; empty if the queue has no groups.
+        ignore: The fields in which a known case may differ without counting as edited.
     """
 
     source: str
@@ -53,7 +54,10 @@ class QueueTerms:
     allow: tuple[str, ...] = ()
     budget: Budget | None = None
     group: str = ""
+    ignore: tuple[str, ...] = ()
 
+
+FieldDigests = tuple[tuple[str, str], ...]  #: the name of each field of a record, and a digest of its value
 
 NO_VALUE = "no value"  #: the `digest` of a polled case that has a bad key or value; it holds None, and cannot run
 NOT_READ = "not read"  #: the digest of a polled case that comes without its value: see `Task.flagged`
@@ -64,7 +68,12 @@ class NewCase:
     """A case that is offered. `digest` identifies the content of its value; it is empty if nothing can.
 
     A record also has a `text_digest`, which stays the same on its way through a CSV file. `group` is empty if
-    the case stands alone. A polled case has a `failure` if its key, its value or its group is bad."""
+    the case stands alone. A polled case has a `failure` if its key, its value or its group is bad.
+
+    Attributes:
+        field_digests: Empty if the value is inline JSON, from which they follow.
+        edited: The fields in which it edits a known message, without the ignored ones. The lab adds it.
+    """
 
     key: str
     value: ValueRef
@@ -72,6 +81,8 @@ class NewCase:
     text_digest: str = ""
     group: str = ""
     failure: Failure | None = None
+    field_digests: FieldDigests = ()
+    edited: tuple[str, ...] | None = None
 
 
 @record
@@ -187,6 +198,10 @@ class CaseRecord(NamedTuple):
         received_by: The key of the case that has taken it as a message.
         receives: Its calls of `ctx.receive` in all stages, in order. `listeners` has those that wait.
         estimated: How many of its calls are in `cost` with an upper bound.
+        field_digests: As in `NewCase`.
+        arrived_in: In a group, the seq of the event that has added it, edited it while it waited, or brought it back.
+        edit: Its latest value, if it was edited after a case had read it.
+        edited: For each field that was edited then, the seq of the event with its last edit.
     """
 
     key: str
@@ -224,6 +239,10 @@ class CaseRecord(NamedTuple):
     listeners: tuple[Listener, ...] = ()
     estimated: int = 0
     facts: CaseFacts = NO_FACTS
+    field_digests: FieldDigests = ()
+    arrived_in: int = 0
+    edit: NewCase | None = None
+    edited: FrozenDict[int] = FrozenDict()
 
     def moved_to(self, state: CaseState, at: float) -> CaseRecord:
         """Return the row in another state. The clock of its work goes only while it is running."""

@@ -42,6 +42,7 @@ class KnownRecords:
         new = _texts(records[rows[0].key])
         if old and new:
             fields = [name for name in old | new if old.get(name) != new.get(name)]
+            fields = [name for name in fields if name not in self.queue.terms.ignore]
             text += f" {rows[0].key} differs in {first_few(fields, MAX_NAMED)}."
         warn_user(f"{text} {FLAG_ADVICE}", UserWarning)
 

@@ -8,6 +8,7 @@ from math import inf
 from typing import Any
 
 from hexdag_lab.core.base.errors import Refused, UnboundParameter
+from hexdag_lab.core.base.field_types import brief
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.followers import followers
 from hexdag_lab.core.dag.node import NodeRef, name_of
@@ -49,6 +50,7 @@ def checked_terms(
     allow: object,
     budget: Budget | Amount | None,
     group: str | None = None,
+    ignore: object = None,
 ) -> QueueTerms:
     """Return the terms for a graph. An option that is not given stays as it was."""
     if concurrency is not None and (type(concurrency) is not int or concurrency < 1):
@@ -64,6 +66,10 @@ def checked_terms(
     if (problem := graph_problem(dag, terms.source) or refusal_of_group(terms, group or "")) is not None:
         raise problem
     terms = replace(terms, group=group or terms.group)
+    if ignore is not None:
+        terms = replace(terms, ignore=_checked_ignore(ignore))
+    if terms.group in terms.ignore:
+        raise ValueError(f"ignore cannot have {terms.group!r}, which names the group of a case; leave it out")
     if every is not None and terms.source not in dag:
         fix = f"add a node {terms.source} that returns the cases as a dict, or leave out every= and call add"
         raise Refused(f"every= polls a node, but {terms.source!r} is an input", rule="queue", fix=fix)
@@ -72,6 +78,13 @@ def checked_terms(
         terms = replace(terms, budget=budget if isinstance(budget, Budget) else Budget(cost=exact(budget, "budget")))
     hosts = terms.allow if allow is None else hosts_in(allow)
     return replace(terms, every=every, allow=hosts, concurrency=concurrency or terms.concurrency)
+
+
+def _checked_ignore(ignore: object) -> tuple[str, ...]:
+    names = [ignore] if isinstance(ignore, str) else ignore
+    if not isinstance(names, list | tuple | set | frozenset) or not all(type(name) is str and name for name in names):
+        raise ValueError(f'ignore must name fields of the cases, as in ignore=["photo"], not {brief(ignore)}')
+    return tuple(sorted(set(names)))
 
 
 def describe_budget(state: RunState) -> str:

@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
+from hexdag_lab.core.base.errors import AlreadyDecided
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.machine.explain.alert import Alert
 from hexdag_lab.core.machine.model_calls.ledger import CallEntry
+from hexdag_lab.core.machine.proposals.tool_voters import latest_request
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.core.proposals.tool_call import EARLIER_NO, REPLACED, replaced_call
 from hexdag_lab.model_calls.formats.format import ChatMessage
 
 from .call_list import ModelCall
-from .call_messages import MessageText, message_keys, message_text
+from .call_messages import MessageText, describe_edits, edited_messages, message_alerts, message_keys, message_text
 from .case_passes import was_stage
 from .cases import Case
 from .item_cells import shown_text
@@ -25,12 +30,34 @@ def why_call_is_private(view: RunView, proposal: Proposal) -> str:
 
 
 def unread_messages(view: RunView, proposal: Proposal) -> list[MessageText]:
-    """Return the messages that a request shows, or the latest of too many."""
+    """Return the messages that a request shows, or the latest of too many, and then the edited ones."""
     call = proposal.call
-    if call is None or not call.last_message:
+    if call is None or view.state.queue is None:
         return []
     cases = view.cases
-    return [message_text(cases[key], call) for key in message_keys(cases, call)[-MAX_MESSAGES - 1 :]]
+    unread = [message_text(cases[key], call) for key in message_keys(cases, call)[-MAX_MESSAGES - 1 :]]
+    return [*unread, *edited_messages(cases, call).values()][-MAX_MESSAGES - 1 :]
+
+
+def call_alerts(view: RunView, proposal: Proposal) -> list[Alert]:
+    """Return what the text of a call begins with: an earlier no, and the unread and edited messages of its group."""
+    call = proposal.call
+    if call is None:
+        return []
+    alerts = [] if view.state.queue is None else message_alerts(view.cases, call)
+    if call.earlier_no:
+        alerts.append(Alert(kind="rejected", tone="warn", headline=EARLIER_NO, details=[call.earlier_no]))
+    return alerts
+
+
+def with_edits(refusal: AlreadyDecided, view: RunView, proposal: str, voter: str) -> AlreadyDecided:
+    """Return the refusal of a late vote with the new values of edited fields, which only people may read."""
+    seat = view.state.seats.get(voter)
+    if refusal.rule != REPLACED or seat is None or not seat.human:
+        return refusal
+    latest = latest_request(view.state, view.state.proposals[proposal])
+    assert latest.call is not None
+    return replaced_call(proposal, latest.id, safe_line(describe_edits(view.cases, latest.call)))
 
 
 def why_call_is_unreadable(view: RunView, proposal: Proposal) -> str:

@@ -12,9 +12,11 @@ from hexdag_lab.core.machine.questions.questions import may_answer, text_for
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.steps.record import StepEntry
 from hexdag_lab.core.runs.question import WAS_DONE, Question
+from hexdag_lab.runtime.publish.run_view import Read
 
 from . import wording
 from .call_fields import argument_data, injected_fields
+from .call_messages import message_notes, read_inline
 from .tool_calls import MAX_NAME, MAX_ROWS, item_name, item_noun
 from .tool_data import DoubtedCall
 
@@ -24,7 +26,7 @@ class QuestionCard(NamedTuple):
 
     options   the answers to choose from;  example  for a form: JSON with all its fields, to be filled in
     to        who may answer;  may_answer  whether the viewer may
-    notes     why it is asked again, and which agents have no answer
+    notes     why it is asked again, which agents have no answer, and the unread messages of its case
     default   what counts at the `deadline`, in unix seconds; None: it waits
     seen      the number of the question, which goes along with an answer
     item      in a map, the one that asks;  result_with  the option that can take the result of an action, if any
@@ -56,11 +58,13 @@ class QuestionCard(NamedTuple):
         return "" if self.deadline is None else f'"{self.default}" counts in {duration(self.deadline - now)}'
 
 
-def question_card(state: RunState, question: Question, viewer: str = "") -> QuestionCard:
+def question_card(state: RunState, question: Question, viewer: str = "", read: Read = read_inline) -> QuestionCard:
     """An open question."""
     ask, to = question.ask, may_answer(state, question)
     notes = [f"asked again, since {wording.clean(ask.why, 300)}"] if ask.why else []
     notes += [f"{wording.clean(agent, 40)} has no answer: {wording.clean(why, 120)}" for agent, why in question.silent]
+    if viewer in to:
+        notes += message_notes(state, question, read)
     # To run an action again is to approve its arguments, so these are never cut.
     text = visible(text_for(state, question, viewer)) if ask.takes_result else wording.clean(ask.text, 2000)
     return QuestionCard(
@@ -89,7 +93,7 @@ def asked(state: RunState, viewer: str = "") -> list[dict[str, Any]]:
         steps = waiting.get(question.id, []) if sent is None else [sent]
         doubt = _doubt_data(question, steps, may_read=card.may_answer)
         key = f"{question.id} {question.number}"
-        if question.ask.cause and doubt["calls"]:
+        if question.ask.cause and doubt["calls"] and not card.notes:  # a card shows the notes of only one question
             key = f"{state.run} {question.node} {question.ask.cause} {card.options}"
         barred = "" if card.may_answer else why
         cards.append(card._asdict() | doubt | {"card": key, "at": question.at, "barred": barred, "run_label": label})

@@ -20,7 +20,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.steps.shown_data import notes_on_changes
 from hexdag_lab.core.proposals.corrections import editable_arguments
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
-from hexdag_lab.core.proposals.tool_call import NEW_MESSAGE, ProposedCall, caller_in
+from hexdag_lab.core.proposals.tool_call import EARLIER_NO, NEW_MESSAGE, ProposedCall, caller_in
 from hexdag_lab.core.votes.ballot import OBJECTIONS
 from hexdag_lab.core.votes.policies.people import OwnerDecides, deadline_of
 from hexdag_lab.core.votes.policies.presets import solo
@@ -187,6 +187,8 @@ def call_row(state: RunState, proposal: Proposal, viewer: str, read: Read = read
     if (correction := call.earlier_correction) is not None and not proposal.terminal:
         values = ", ".join(argument_lines(replace(call, arguments=correction.arguments)))
         warnings.append(f"That correction, {values}, no longer holds")
+    if call.earlier_no:
+        warnings.append(f"{EARLIER_NO}: {clean(call.earlier_no, MAX_REASON)}")
     if call.earlier_run:
         warnings.append(f"An equal call has run in {call.earlier_run}")
     return {

@@ -411,11 +411,11 @@ def _wrapped(line: str, width: int) -> list[str]:
     return rows
 
 
-def question(state: RunState, id_: str, now: float, viewer: str = "") -> Group:
+def question(state: RunState, id_: str, now: float, viewer: str = "", read: Read = read_inline) -> Group:
     """An open question, and the command that answers it."""
-    card = question_card(state, state.questions[id_], viewer)
+    card = question_card(state, state.questions[id_], viewer, read)
     if card.to and not card.may_answer:  # with --by, this terminal answers for them, so it reads what they read
-        card = question_card(state, state.questions[id_], card.to[0])
+        card = question_card(state, state.questions[id_], card.to[0], read)
     lines = [Text(card.text, "bold"), Text(f"{card.asker} asks {', '.join(card.to) or 'nobody in this run'}", "dim")]
     lines += [Text(line, "dim") for line in (card.countdown(now), *card.notes) if line]
     if card.result_with:

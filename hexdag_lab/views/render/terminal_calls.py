@@ -23,7 +23,7 @@ from hexdag_lab.core.runs.question import WAS_DONE, Question
 from hexdag_lab.core.runs.steps import MAX_ARGUMENTS, call_text
 from hexdag_lab.runtime.publish.case_so_far import case_so_far
 from hexdag_lab.runtime.publish.run_view import Read, RunView
-from hexdag_lab.views.model.call_messages import message_line, read_inline
+from hexdag_lab.views.model.call_messages import message_line, message_notes, read_inline
 from hexdag_lab.views.model.tool_calls import argument_lines, call_of, call_row, heading_of, item_name, trust_line
 from hexdag_lab.views.model.tool_data import ToolCallRow
 
@@ -171,7 +171,9 @@ def vote_commands(state: RunState, proposals: Sequence[Proposal]) -> str:
     return "\n".join(lines)
 
 
-def doubts_card(state: RunState, question: Question, width: int, *, is_full: bool) -> Group | None:
+def doubts_card(
+    state: RunState, question: Question, width: int, *, is_full: bool, read: Read = read_inline
+) -> Group | None:
     """Return one card for all calls that are in doubt for one cause; None unless there are several."""
     requests = {each.id for each in (question, *with_same_cause(question, state.open_questions()))}
     steps = [entry for entry in state.steps.waiting_in(question.node) if entry.request in requests]
@@ -184,7 +186,8 @@ def doubts_card(state: RunState, question: Question, width: int, *, is_full: boo
         item = item_name(step.intent.place.item)
         call = Text(call_text(step.intent.name, step.arguments, MAX_ARGUMENTS), "bold")
         injected = (Text(f"with {field}") for field in _fields(step.intent.injected).values())
-        table.add_row(Text.assemble((step.request, "dim"), item and f" item {item}"), Group(call, *injected))
+        messages = (Text(line, "yellow") for line in message_notes(state, state.questions[step.request], read))
+        table.add_row(Text.assemble((step.request, "dim"), item and f" item {item}"), Group(call, *injected, *messages))
     parts: list[RenderableType] = [Text(visible(f"{question.ask.doubt}."), "yellow"), table]
     if more := len(steps) - table.row_count:
         parts.append(Text(f"and {more:,} more: hexdag-lab inbox --full", "dim"))

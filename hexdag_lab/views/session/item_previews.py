@@ -11,11 +11,11 @@ from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.machine.explain.outline import CaseLine
 from hexdag_lab.core.machine.queues.table import is_stage
 from hexdag_lab.runtime.publish.case_so_far import case_so_far
-from hexdag_lab.runtime.publish.run_view import RunView
+from hexdag_lab.runtime.publish.run_view import RunView, reader_of
 from hexdag_lab.runtime.publish.shown_cases import shown_value
 from hexdag_lab.runtime.publish.shown_items import ShownItems
 from hexdag_lab.views.model.call_fields import field_data
-from hexdag_lab.views.model.call_messages import load_messages
+from hexdag_lab.views.model.call_messages import load_messages, message_notes
 from hexdag_lab.views.model.tool_data import FieldData, InboxRow, ToolCallRow
 
 
@@ -30,7 +30,7 @@ class ItemPreviews:
         self,
         cards: Iterable[Mapping[str, Any]],
         view_of: Callable[[str], RunView],
-        questions: Iterable[Mapping[str, Any]] = (),
+        questions: Iterable[dict[str, Any]] = (),
     ) -> None:
         """Give the rows of waiting calls their `item_fields`, their `so_far`, and the messages in blobs.
 
@@ -48,6 +48,9 @@ class ItemPreviews:
                         load_messages(row, view_of(card["run"]))
         for question in questions:
             waiting[question["run"], question["node"]] += question["calls"]
+            if question["calls"] and question["notes"] and not question["barred"]:
+                view = view_of(question["run"])
+                question["notes"] = message_notes(view.state, view.state.questions[question["id"]], reader_of(view))
         known = self._maps
         self._maps = {}
         for (run, node), calls in waiting.items():

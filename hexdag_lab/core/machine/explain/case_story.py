@@ -113,6 +113,8 @@ def _about_arrivals(event: ev.CasesAdded) -> str:
         parts.append(f"{event.by} added {counted(len(keys), 'case')}{how}: {first_few(keys, MAX_KEYS)}")
     if event.changed:
         parts.append(f"{first_few(event.changed, MAX_KEYS)} came again with another value, which is not handled")
+    if edited := [edit.key for edit in event.edits if edit.key not in event.changed]:
+        parts.append(f"{first_few(edited, MAX_KEYS)} came with a further edit")
     return "; ".join(parts)
 
 

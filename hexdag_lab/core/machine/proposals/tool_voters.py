@@ -39,6 +39,7 @@ def electorate_of_call(state: RunState, proposal: Proposal, call: ProposedCall) 
         credit_key=key,
         is_trusted=account is not None and account.current.is_trusted,
         rule_changes=len(state.earlier_rules),
+        keeps_people=True,
     )
 
 
@@ -54,7 +55,7 @@ def _voters(state: RunState, call: ProposedCall) -> tuple[Seat, ...]:
 def people_who_decide_calls(state: RunState, node: str) -> set[str]:
     """Return the people for whom a call of a node would wait now, also after its reviewers have passed it on."""
     people = tuple(seat for seat in state.seats.values() if seat.human and seat.role is not Role.OBSERVER)
-    electorate = Electorate(people, EXECUTOR, state.owner, state.at, additive=False, touches=(node,))
+    electorate = Electorate(people, EXECUTOR, state.owner, state.at, additive=False, touches=(node,), keeps_people=True)
     needs = state.tools.vote.evaluate({}, electorate, state.at).needs
     names = {seat.id for seat in people}
     return names.intersection(needs) or names

@@ -8,7 +8,7 @@ from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.proposals.tool_call import ProposedCall, call_id
-from hexdag_lab.core.votes.ballot import Choice
+from hexdag_lab.core.votes.ballot import Ballot, Choice
 from hexdag_lab.core.votes.policies.people import HumanApproval, OwnerDecides
 from hexdag_lab.core.votes.policies.presets import pair, solo
 
@@ -63,15 +63,28 @@ def approvers(proposal: Proposal) -> tuple[str, ...]:
     return tuple(ballot.voter for ballot in ballots if ballot.choice is Choice.APPROVE)
 
 
-def rejection_text(proposal: Proposal) -> str:
-    """Return what the model is told instead of the tool's result, with the voters' reasons."""
-    reasons = []
+def objections_to(proposal: Proposal) -> list[Ballot]:
+    """Return the ballots against a call, without those that came after the decision."""
+    objections = []
     for ballot in proposal.ballots:
         is_late = proposal.decided_at is not None and ballot.at > proposal.decided_at
         if ballot.present and not is_late and ballot.choice in _OBJECTIONS:
-            objection = f"{ballot.voter} {_OBJECTIONS[ballot.choice]}"
-            reasons.append(f"{objection}: {ballot.reason}" if ballot.reason else objection)
-    return f"This call was rejected, and did not run. {'; '.join(reasons) or proposal.why}"
+            objections.append(ballot)
+    return objections
+
+
+def describe_objections(proposal: Proposal) -> str:
+    """Return "dana said no: ask for a photo first"; empty if nobody has objected."""
+    reasons = []
+    for ballot in objections_to(proposal):
+        objection = f"{ballot.voter} {_OBJECTIONS[ballot.choice]}"
+        reasons.append(f"{objection}: {ballot.reason}" if ballot.reason else objection)
+    return "; ".join(reasons)
+
+
+def rejection_text(proposal: Proposal) -> str:
+    """Return what the model is told instead of the tool's result, with the voters' reasons."""
+    return f"This call was rejected, and did not run. {describe_objections(proposal) or proposal.why}"
 
 
 _OBJECTIONS = {Choice.REJECT: "said no", Choice.REQUEST_CHANGES: "asks for changes"}

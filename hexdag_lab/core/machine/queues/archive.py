@@ -19,14 +19,18 @@ from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.model_calls.ledger import CallEntry, RecordedAnswer
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.steps.record import LatestResult, PassProgress, ScopeRecord, StepEntry, StepRecord
+from hexdag_lab.core.runs.case_fields import digests_of
 from hexdag_lab.core.runs.cases import NO_FACTS, CaseRecord
 from hexdag_lab.core.runs.model_calls import CallReceipt
 from hexdag_lab.core.runs.steps import Arrival
 from hexdag_lab.core.runs.value import ValueRef
 
+from .edits import reader_of
+from .state import QueueState
 from .table import queue_of
 
 _NO_COSTS: FrozenDict[Fraction] = FrozenDict()  #: shared by all small rows
+_NO_EDITS: FrozenDict[int] = FrozenDict()
 
 
 class WholeCase(NamedTuple):
@@ -54,7 +58,7 @@ PageEntry = dict[str, str]
 
 
 def page_entry(case: WholeCase) -> PageEntry:
-    case = case._replace(row=case.row._replace(facts=NO_FACTS))  # the small row has them, and they still change
+    case = case._replace(row=case.row._replace(facts=NO_FACTS, edit=None))  # the small row has these, and they change
     return {name: dumps(part).decode() for name, part in case._asdict().items()}
 
 
@@ -101,7 +105,7 @@ def cases_archived(state: RunState, e: ev.CasesArchived) -> RunState:
     cases = [gather_case(state, key) for key in e.keys]
     archived = queue.archived
     for case in cases:
-        archived = archived.set(case.row.key, _small_row(case, e.page))
+        archived = archived.set(case.row.key, _with_comparison(queue, case.row, _small_row(case, e.page)))
     calls = [call.receipt for case in cases for call in case.calls]
     queue = queue._replace(
         cases=queue.cases.update(dict.fromkeys(e.keys)),
@@ -140,6 +144,14 @@ def _small_row(case: WholeCase, page: ValueRef) -> CaseRecord:
     large = tuple(kept._replace(mac="", fields=b"") for kept in values if kept is not None and kept.blobs)
     row = row._replace(value=None, results=FrozenDict(), failure=None, steps=(), calls=(), scopes=(), replays=())
     return row._replace(receives=(), page=page, large_values=large, declared=_NO_COSTS)
+
+
+def _with_comparison(queue: QueueState, whole: CaseRecord, small: CaseRecord) -> CaseRecord:
+    """Keeps what tells an edit from an ignored difference, but only where that matters: small rows stay in memory."""
+    if reader_of(queue, whole) is not None:
+        return small._replace(field_digests=digests_of(whole))
+    digests = digests_of(whole) if queue.terms.ignore else ()
+    return small._replace(field_digests=digests, edit=None, edited=_NO_EDITS)
 
 
 def _without_steps(record: StepRecord, cases: Sequence[WholeCase]) -> StepRecord:

@@ -12,12 +12,15 @@ from hexdag_lab.core.machine.proposals.proposals import may_steer
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.machine.steps.announced import drop
+from hexdag_lab.core.runs.case_fields import edited_fields
 from hexdag_lab.core.runs.cases import NO_VALUE, CaseRecord, CaseState, NewCase, QueueTerms
 from hexdag_lab.core.runs.run import Failure
 
 from .archive import settled_cases
+from .edits import edit_of
 from .listening import wake_groups
 from .retries import plan_retry, refusal_to_retry, silences_to_forget, will_start_over
+from .state import QueueState
 from .table import queue_of, waiting_steps
 
 STALE_GROUP = "stale-group"  #: the rule by which cases are refused whose groups were not read
@@ -86,6 +89,7 @@ def add_cases(step: Step, offered: Iterable[NewCase], by: str, *, done: bool = F
     new = []
     taken = []
     changed = []
+    edits = []
     for key, case in {case.key: case for case in offered}.items():
         known = queue.case(key)
         if known is None:
@@ -96,21 +100,36 @@ def add_cases(step: Step, offered: Iterable[NewCase], by: str, *, done: bool = F
                 changed.append(key)
         elif known.state == "waiting" and not known.leases:
             if done or known.digest != case.digest:
-                taken.append(case)
-        elif done or known.digest == case.digest:  # a flag says that a value was not handled, and this one was
+                taken.append(_with_edited_fields(queue, known, case))
+        elif done:  # a flag says that a value was not handled, and this one was
             continue
-        elif will_start_over(step.state, known):
+        elif known.digest != case.digest and will_start_over(step.state, known):
             taken.append(case)
-        elif not known.has_changed and not known.is_same_record(case):
-            changed.append(key)
-    if taken or changed:
-        step.emit(ev.CasesAdded, cases=tuple(taken), by=by, changed=tuple(changed), done=done)
+        else:
+            if (edit := edit_of(queue, known, case)) is not None:
+                edits.append(edit)
+            if not known.has_changed and _is_other_value(queue, known, case):
+                changed.append(key)
+    if taken or changed or edits:
+        step.emit(ev.CasesAdded, cases=tuple(taken), by=by, changed=tuple(changed), done=done, edits=tuple(edits))
     for case in taken:
         if case.failure is not None and queue.case(case.key) is None:
             end_case(step, queue_of(step.state).cases[case.key], "failed", failure=case.failure)
     if queue.terms.group:
         wake_groups(step, (case.group for case in taken))
     return new
+
+
+def _with_edited_fields(queue: QueueState, waiting: CaseRecord, offered: NewCase) -> NewCase:
+    if not waiting.group:
+        return offered
+    return replace(offered, edited=edited_fields(waiting, offered, queue.terms.ignore))
+
+
+def _is_other_value(queue: QueueState, known: CaseRecord, offered: NewCase) -> bool:
+    if known.digest == offered.digest or known.is_same_record(offered):
+        return False
+    return bool(edited_fields(known, offered, queue.terms.ignore))
 
 
 def retry(step: Step, m: ms.RetryCases) -> None:

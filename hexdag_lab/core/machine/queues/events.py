@@ -33,12 +33,14 @@ class CasesAdded(Event):
         cases: The new ones, and known ones that take another value, since they have not begun or will start over.
         changed: The keys that were offered with another value after they had begun.
         done: Whether they were handled before, and do not run.
+        edits: The new values of messages that an unfinished case has read. They are only shown.
     """
 
     cases: tuple[NewCase, ...]
     by: str
     changed: tuple[str, ...] = ()
     done: bool = False
+    edits: tuple[NewCase, ...] = ()
 
 
 @record

@@ -49,6 +49,9 @@ def _cases_added(state: RunState, e: ev.CasesAdded) -> RunState:
         elif (case.leases or case.digest == NO_VALUE) and e.by != queue.terms.source:
             case = case._replace(corrected=case.corrected or case.digest)
         case = case._replace(value=offered.value, digest=offered.digest, text_digest=offered.text_digest)
+        case = case._replace(field_digests=offered.field_digests)
+        if case.group and offered.edited != ():
+            case = case._replace(arrived_in=e.seq, edit=None, edited=FrozenDict())
         rows.append(case._replace(state="done", ended_at=e.at) if e.done else case)
     for key in e.changed:
         if key in queue.cases:
@@ -56,6 +59,10 @@ def _cases_added(state: RunState, e: ev.CasesAdded) -> RunState:
         else:
             queue = queue._replace(archived=queue.archived.set(key, queue.archived[key]._replace(has_changed=True)))
     queue = queue.with_arrivals(new).with_cases(rows)
+    for edit in e.edits:
+        message = queue.row(edit.key)
+        edited = message.edited.updated(dict.fromkeys(edit.edited or (), e.seq))
+        queue = queue.with_row(message._replace(edit=edit, edited=edited))
     if latest:
         queue = queue._replace(latest=queue.latest.update(latest))
     if e.changed:
@@ -126,6 +133,8 @@ def _case_retried(state: RunState, e: ev.CaseRetried) -> RunState:
     if case.state != "listening" and is_person(state, e.by):  # to move a listener is no help with that case
         case = case._replace(facts=case.facts._replace(had_person=True))
     case = case._replace(state="waiting", version=0, stage="", failure=None, ended_at=0.0, losses=0)
+    if case.group and not case.leases:  # a cancelled message is back
+        case = case._replace(arrived_in=e.seq)
     if case.receives:
         case = case._replace(walker=0, listeners=(), receives=without_silences(case, e.forgets))
     return _with_cases(state, [case._replace(results=results, replays=e.replays, retries=case.retries + 1)])

@@ -60,4 +60,7 @@ def _is_news(queue: QueueState, case: NewCase) -> bool:
     if case.digest == NOT_READ:
         return False
     known = queue.case(case.key)
-    return known is None or case.digest not in (known.digest, known.corrected or known.digest)
+    if known is None:
+        return True
+    latest = known.edit or known  # an edit may have been taken back
+    return case.digest not in (latest.digest, known.corrected or latest.digest)

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
+from itertools import islice
 
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.proposals.apply_proposal import MOVED, end, missing_votes
@@ -16,12 +17,15 @@ from hexdag_lab.core.machine.proposals.tool_voters import electorate_of_call
 from hexdag_lab.core.machine.proposals.tool_votes import proposal_for
 from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
-from hexdag_lab.core.proposals.tool_call import NEW_MESSAGE, ProposedCall
+from hexdag_lab.core.proposals.tool_call import NEW_MESSAGE, EditedField, ProposedCall
+from hexdag_lab.core.runs.cases import CaseRecord
 
+from .edits import edits_since, has_news
 from .groups import with_messages
 from .table import queue_of, waiting_steps
 
 MAX_REPLACEMENTS = 3  #: after these only people decide, or a sender could try texts until an agent says yes
+MAX_NAMED_EDITS = 5  #: of waiting messages, for each replacement; a poll may edit thousands
 
 _APPROVED = (ProposalState.APPROVED, ProposalState.APPLIED)
 
@@ -29,22 +33,40 @@ _APPROVED = (ProposalState.APPROVED, ProposalState.APPLIED)
 def replace_requests(step: Step) -> None:
     """Call this after each decision. However many messages that has added, a request is replaced once."""
     queue = queue_of(step.state)
-    offered = filter(None, map(queue.cases.get, _offered_keys(step)))
-    groups = dict.fromkeys(case.group for case in offered if case.is_behind and case.state == "waiting")
-    for group in groups:
-        case = queue.cases[queue.lines[group][0]]
+    groups = dict.fromkeys(queue.row(key).group for key in _offered_keys(step))
+    for line in filter(None, map(queue.lines.get, groups)):
+        case = queue.cases[line[0]]
         for id_ in dict.fromkeys(entry.request for entry in waiting_steps(step.state, case)):
             old = step.state.proposals.get(id_)
             if old is not None and old.call is not None and (not old.terminal or old.state in _APPROVED):
-                _replace_request(step, old, with_messages(queue, _asked_again(old, old.call)))
+                _replace_if_outdated(step, old, old.call, case)
 
 
 def _offered_keys(step: Step) -> Iterator[str]:
     for event in step.events:
         if isinstance(event, ev.CasesAdded):
-            yield from (case.key for case in event.cases)
+            yield from (case.key for case in (*event.cases, *event.edits))
         elif isinstance(event, ev.CaseRetried):  # a cancelled message is back
             yield event.key
+
+
+def _replace_if_outdated(step: Step, old: Proposal, call: ProposedCall, case: CaseRecord) -> None:
+    queue = queue_of(step.state)
+    seq_before = step.events[0].seq - 1
+    if not has_news(queue, case, seq_before, besides=call.edited_fields):
+        return
+    edits = [*edits_since(queue, case, seq_before), *islice(_edits_of_waiting(step, case.group), MAX_NAMED_EDITS)]
+    call = replace(call, edited_fields=tuple(dict.fromkeys((*call.edited_fields, *edits))))
+    _replace_request(step, old, with_messages(queue, _asked_again(old, call)))
+
+
+def _edits_of_waiting(step: Step, group: str) -> Iterator[EditedField]:
+    """Yield the fields in which this decision has edited the messages that wait in a group."""
+    queue = queue_of(step.state)
+    offered = (case for event in step.events if isinstance(event, ev.CasesAdded) for case in event.cases)
+    for case in offered:
+        if case.edited and queue.row(case.key).group == group:
+            yield from ((case.key, field) for field in case.edited)
 
 
 def _asked_again(old: Proposal, call: ProposedCall) -> ProposedCall:

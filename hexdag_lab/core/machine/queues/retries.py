@@ -15,6 +15,7 @@ from hexdag_lab.core.runs.cases import NO_VALUE, CaseRecord
 from hexdag_lab.core.runs.model_calls import FREE, CallReservation
 from hexdag_lab.core.runs.steps import StepIntent, StepPlace
 
+from .edits import reader_of
 from .groups import later_cases
 from .listing import listed_keys
 from .table import graph_of, leased_case, queue_of
@@ -43,7 +44,8 @@ def flagged_keys(state: RunState) -> frozenset[str]:
         return frozenset()
     listed = map(queue.row, listed_keys(queue, queue.polls.previous) or ())
     flagged = (case for case in listed if case.has_changed and case.state != "waiting")
-    return frozenset(case.key for case in flagged if not will_start_over(state, case))
+    unused = (case for case in flagged if reader_of(queue, case) is None)  # approvers are shown each further edit
+    return frozenset(case.key for case in unused if not will_start_over(state, case))
 
 
 def _with_effects(versions: Iterable[Version]) -> set[str]:

@@ -38,6 +38,8 @@ def _step_reached(state: RunState, e: ev.StepReached) -> RunState:
         scope = scope._replace(expected=())
     if entry.request and (superseded or entry.is_taken_as_done or scope.passed_over):
         scope = scope._replace(passed_over=_passed_over(current, entry, superseded))
+    if entry.state == "waiting" and entry.request in state.proposals:
+        scope = _with_vote(scope, entry)
     if e.step.kind not in _NO_TOOLS:
         steps = note_marked(steps, e.node, e.step.name)
     if e.diverges:
@@ -62,6 +64,11 @@ def scope_after(current: ScopePass, entry: StepEntry, *, is_new: bool) -> ScopeR
         else:  # people have decided it
             scope = scope.after_result(entry.key, entry.at, 0.0, has_rivals=has_rivals)
     return scope._replace(progress=after_announcement(scope.progress, entry.intent.name))
+
+
+def _with_vote(scope: ScopeRecord, entry: StepEntry) -> ScopeRecord:
+    steps = dict.fromkeys((*scope.votes.get(entry.intent.digest, ()), entry.id))
+    return scope._replace(votes=scope.votes.set(entry.intent.digest, tuple(steps)))
 
 
 def _in_all_wordings(current: ScopePass, ids: Iterable[str]) -> list[StepEntry]:

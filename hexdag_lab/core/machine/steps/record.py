@@ -215,6 +215,7 @@ class ScopeRecord(NamedTuple):
         expected_calls: The ids of the model calls that its unchanged code should send again, to get their answers.
         passed_over: The keys of the actions that were taken as done, or superseded with no call in their place.
         arrivals: By key, for the steps that ran side by side. They follow from the events, also in old journals.
+        votes: By the digest of a call, the ids of the steps in all passes that have waited for a request on it.
     """
 
     item: Any = None
@@ -233,6 +234,7 @@ class ScopeRecord(NamedTuple):
     passed_over: tuple[str, ...] = ()
     content: str = ""
     arrivals: LayeredMap[Arrival] = LayeredMap({})
+    votes: LayeredMap[tuple[str, ...]] = LayeredMap({})
 
     def after_result(self, key: str, at: float, seconds: float, *, has_rivals: bool) -> ScopeRecord:
         """A step has got a new result, after it has worked for some `seconds`. `has_rivals`: others are under way."""

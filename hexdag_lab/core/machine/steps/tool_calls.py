@@ -9,12 +9,18 @@ import json
 from dataclasses import replace
 from hashlib import sha256
 
-from hexdag_lab.core.machine.proposals.tool_votes import approvers, open_tool_vote, rejection_text
+from hexdag_lab.core.machine.proposals.tool_votes import (
+    approvers,
+    describe_objections,
+    objections_to,
+    open_tool_vote,
+    rejection_text,
+)
 from hexdag_lab.core.machine.queues.groups import with_messages
 from hexdag_lab.core.machine.queues.retries import earlier_in_other_stage
 from hexdag_lab.core.machine.queues.table import queue_of, records_of
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.proposals.proposal import ProposalState
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.core.proposals.tool_call import EarlierCall, ProposedCall
 from hexdag_lab.core.runs.injected_fields import differing_fields, list_fields, uncovered_fields
 from hexdag_lab.core.runs.question import HAS_FAILED, RUN_AGAIN, WAS_DONE, Question
@@ -23,10 +29,11 @@ from hexdag_lab.core.runs.steps import MAX_ARGUMENTS, StepGrant, StepIntent, Ste
 from hexdag_lab.core.runs.value import ValueRef
 
 from .announced import AGAIN, ONLY_REPLAY, AnnouncedStep, drop
+from .decisions import Lapse, rejections_of, why_lapsed
 from .doubts import Doubt, ask_about, doubt_about, is_harmless_to_repeat, shared_question
 from .equal_calls import match_by_injected
 from .flagged_errors import flagged_try
-from .idempotency_keys import new_idempotency_key
+from .idempotency_keys import idempotency_key, last_try, new_idempotency_key
 from .other_scopes import ask_about_other_scopes
 from .record import StepEntry
 from .replay_rules import UNCHANGED
@@ -75,14 +82,16 @@ class AnnouncedCall(AnnouncedStep):
             return self.record("running")
         if self._waits_for_earlier_action():
             return AGAIN
-        is_covered = self._compare_with_shown()
-        asked = self._standing_request(is_covered=is_covered)
+        self._note_changed_data()
+        asked = self.current.request(self.intent.key)
+        if asked is not None and why_lapsed(self.current, asked, self.intent) is not None:
+            asked = None
         if asked is not None and asked.request in self.step.state.proposals:
             return self._follow_vote(asked)
         action = self.current.action(self.intent.key)
         if asked is None and recorded is not None and self._is_same_error(recorded):
             return self._replay(recorded)
-        if action is not None and not self._has_raised():
+        if action is not None and (not self._has_raised() or self._is_in_doubt_with_message(action)):
             return self._repeat(action, asked)
         failed = flagged_try(self.current, self.intent) or self.current.failed_try(self.intent)
         if failed is not None and failed.has_raised_in_doubt:
@@ -106,6 +115,11 @@ class AnnouncedCall(AnnouncedStep):
             return False
         return latest.state == "raised" and self.intent.has_inputs_of(latest.intent)
 
+    def _is_in_doubt_with_message(self, action: StepEntry) -> bool:
+        """Whether a message has come since a try that may have acted. A later try that has raised leaves that doubt."""
+        is_in_doubt = action.may_have_acted and not action.has_result
+        return is_in_doubt and why_lapsed(self.current, action, self.intent) is Lapse.MESSAGE
+
     def _is_same_error(self, recorded: StepEntry) -> bool:
         return recorded.state == "raised" and self._is_still_true(recorded)
 
@@ -123,37 +137,14 @@ class AnnouncedCall(AnnouncedStep):
             began = max(began, self.step.state.nodes[self.node].began)
         return any(self.step.at < max(began, entry.at) + FINISH_SECONDS for entry in earlier)
 
-    def _compare_with_shown(self) -> bool:
-        """Note the injected fields that differ from the call's last request. Return whether a yes still covers it."""
+    def _note_changed_data(self) -> None:
+        """Note the injected fields that differ from the call's last request."""
         shown = last_shown(self.current, self.intent)
         if shown is None or shown.digest != self.intent.digest:
-            return True
+            return
         self.intent = with_changes(self.intent, shown)
         if uncovered := uncovered_fields(shown, self.intent):
             self.why_dropped = f"the call now has another {list_fields(uncovered)}, and is requested again"
-        return not uncovered
-
-    def _standing_request(self, *, is_covered: bool) -> StepEntry | None:
-        """The earlier vote or question about this very call, if it still applies."""
-        asked = self.current.request(self.intent.key)
-        if asked is None or asked.intent.digest != self.intent.digest or not self.intent.has_inputs_of(asked.intent):
-            return None
-        proposal = self.step.state.proposals.get(asked.request)
-        may_say_yes = proposal is not None and (not proposal.terminal or proposal.state is ProposalState.APPLIED)
-        if may_say_yes and not (is_covered and self._has_code_of(asked)):
-            return None
-        if proposal and proposal.call and not proposal.terminal and self.intent.has_edited > proposal.call.has_edited:
-            return None  # the user has added `edited=` in order to correct this very call
-        return asked if self.current.stands(asked) else None
-
-    def _has_code_of(self, earlier: StepEntry) -> bool:
-        """Whether the tool has the code that `earlier` had. Other settings count only after an edit."""
-        # An approval covers the tool's code as it was. Without an edit, other settings are only its changing state.
-        then, now = earlier.intent, self.intent
-        is_edited = self.current.restart_since(earlier) not in UNCHANGED
-        if is_edited and then.settings and now.settings and then.settings != now.settings:
-            return False
-        return now.has_code_of(then)
 
     def _replay(self, recorded: StepEntry) -> StepGrant:
         self._drop_old_request()
@@ -210,10 +201,12 @@ class AnnouncedCall(AnnouncedStep):
         if is_same_call or not (doubt.may_be_another or self.intent.needs_vote):
             # People are asked about the call as it ran, and a retry repeats that.
             self.intent = replace(self.intent, correction=recorded.intent.correction)
-        is_as_approved = self._has_code_of(recorded) and not uncovered_fields(recorded.intent, self.intent)
-        is_approved = not self.intent.needs_vote or (is_same_call and is_as_approved)
+        lapse = why_lapsed(self.current, recorded, self.intent)
+        needs_vote = self.intent.needs_vote or lapse is Lapse.MESSAGE or bool(rejections_of(self.current, self.intent))
+        is_approved = not needs_vote or (is_same_call and lapse is None)
         is_retry = is_same_call or (recorded.has_raised_in_doubt and not doubt.may_be_another)
-        if is_retry and self.intent.is_idempotent:
+        # Voters who read "do not refund" have to know first whether the refund is paid.
+        if is_retry and self.intent.is_idempotent and lapse is not Lapse.MESSAGE:
             if not is_approved:
                 return self._put_to_vote([])
             return self._run(recorded.call, approved_by=recorded.approved_by)
@@ -232,7 +225,7 @@ class AnnouncedCall(AnnouncedStep):
             approved_by = tuple(dict.fromkeys((*recorded.approved_by, question.by)))
             return self._run(recorded.call, approved_by=approved_by, request=question.id)
         left_out = self.current.left_out() if recorded.is_superseded else []  # they had followed in its place
-        if self.intent.needs_vote:
+        if needs_vote:
             return self._put_to_vote(left_out)
         supersedes = tuple(entry.id for entry in left_out)
         key = new_idempotency_key(self.step.state, self.intent)
@@ -278,48 +271,26 @@ class AnnouncedCall(AnnouncedStep):
 
     def _begin(self) -> StepGrant:
         """Runs a call that has not acted yet, unless it needs a vote or departs from what earlier passes did."""
+        entries = self.step.state.steps.entries
         rejected = self.current.scope.progress.rejected.get(self.intent.whole_digest)
-        if rejected is not None:
-            return self._follow_vote(self.step.state.steps.entries[rejected])
+        if rejected is not None and why_lapsed(self.current, entries[rejected], self.intent) is None:
+            return self._follow_vote(entries[rejected])
         left_out = self._left_out()
         earlier = match_earlier(self.current, self.intent, left_out) or earlier_in_other_stage(
             self.current, self.intent
         )
-        if left_out or earlier or self.intent.needs_vote or self._retries_corrected():
+        was_rejected = bool(rejections_of(self.current, self.intent))
+        if left_out or earlier or was_rejected or self.intent.needs_vote or self._retries_corrected():
             return self._put_to_vote(left_out, earlier)
-        return self._run(self._call_key())
+        return self._run(idempotency_key(self.current, self.intent))
 
     def _retries_corrected(self) -> bool:
         """Whether the last try was corrected and has failed. The uncorrected values must not then run unasked."""
-        old = self._last_try()
+        old = last_try(self.current, self.intent)
         return old is not None and old.state in ("raised", "unknown") and old.intent.correction is not None
-
-    def _last_try(self) -> StepEntry | None:
-        return self.current.failed_try(self.intent) or self.current.tool(self.intent.key)
 
     def _left_out(self) -> list[StepEntry]:
         return [entry for entry in self.current.left_out() if entry.key != self.intent.key]
-
-    def _call_key(self) -> str:
-        return self._key_of_last_try() or new_idempotency_key(self.step.state, self.intent)
-
-    def _key_of_last_try(self) -> str:
-        """The retry of a call that has raised is the same call, so it keeps its idempotency key. Empty for others."""
-        old = self._last_try()
-        if old is None or old.state not in ("raised", "unknown"):
-            return ""
-        if old.stamp.action_reruns != self.current.scope.stamp.action_reruns:
-            return ""
-        # For another case it is another call. But the steps inside it are on record under the old key.
-        has_steps = f"{self.intent.place.scope}/{old.call}" in self.step.state.steps.of_node(self.node).scopes
-        first = self.step.state.steps.entries.get(old.origin, old)  # if it was done, "it failed" must not reuse its key
-        is_same_case = self.intent.has_inputs_of(old.intent)
-        if first.state == "done" or not (is_same_case or has_steps):
-            return ""
-        # An API refuses a known key with other values. If the last try may have acted, it is right to.
-        if _correction_fields(old.intent) != _correction_fields(self.intent) and not (old.may_have_acted or has_steps):
-            return ""
-        return old.call
 
     def _run(self, call: str, **fields: object) -> StepGrant:
         if self.may_only_replay:
@@ -343,6 +314,7 @@ class AnnouncedCall(AnnouncedStep):
         answer = self.step.state.tools.answer_for_all(self.step.state.version, self.node, intent.name)
         if answer and earlier is not None and earlier.is_reworded:
             return self._take_earlier(earlier, answer)
+        rejections = [self.step.state.proposals[entry.request] for entry in rejections_of(self.current, intent)]
         is_of_model = intent.name in self.current.scope.progress.asked_tools
         call = ProposedCall(
             self.node,
@@ -352,7 +324,7 @@ class AnnouncedCall(AnnouncedStep):
             intent.arguments,
             intent.digest,
             intent.code,
-            needs_person=self._why_person(left_out, earlier),
+            needs_person=self._why_person(left_out, earlier) or _why_person_after(rejections),
             done_before=self._done_before(earlier) if differs else (),
             is_private=intent.is_private or _has_private_input(self.step.state, self.node, intent.place),
             earlier_run=self.step.state.steps.earlier_actions.get(intent.digest, ""),
@@ -362,6 +334,7 @@ class AnnouncedCall(AnnouncedStep):
             has_edited=intent.has_edited,
             tells_model=is_of_model and not intent.has_edited,
             speaker=intent.speaker,
+            earlier_no=describe_objections(rejections[0]) if rejections else "",
         )
         if intent.place.stage:
             call = with_messages(queue_of(self.step.state), call)
@@ -404,7 +377,8 @@ class AnnouncedCall(AnnouncedStep):
         self.intent = replace(self.intent, correction=proposal.correction)
         left_out = self._left_out() if proposal.call.done_before else []
         supersedes = tuple(entry.id for entry in left_out)
-        return self._run(self._call_key(), request=proposal.id, approved_by=approvers(proposal), supersedes=supersedes)
+        key = idempotency_key(self.current, self.intent)
+        return self._run(key, request=proposal.id, approved_by=approvers(proposal), supersedes=supersedes)
 
     def _take_earlier(self, earlier: EarlierCall, request: str) -> StepGrant:
         done = self.step.state.steps.entries[earlier.step]
@@ -416,8 +390,14 @@ class AnnouncedCall(AnnouncedStep):
         return self.record("done", request=request, replays=done.id, outcome=outcome)
 
 
-def _correction_fields(intent: StepIntent) -> dict[str, object]:
-    return {} if intent.correction is None else intent.correction.values
+def _why_person_after(rejections: list[Proposal]) -> str:
+    """No agent may overrule a person, and nobody may ask agents until one of them says yes."""
+    for vote in rejections:
+        if set(vote.ballots_of_people).intersection(objections_to(vote)):
+            return "a person has rejected it before"
+    if len(rejections) >= MAX_REJECTIONS:
+        return f"it was rejected {MAX_REJECTIONS} times or more"
+    return ""
 
 
 def _has_private_input(state: RunState, node: str, place: StepPlace) -> bool:

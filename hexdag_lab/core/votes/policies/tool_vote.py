@@ -22,6 +22,7 @@ from hexdag_lab.core.votes.policy import (
 
 from .earned_trust import EarnedTrust
 from .people import HumanApproval, OwnerDecides, Owners, PersonForRisk, first_answer, needs_owner
+from .without_agents import without_agents
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,7 +59,10 @@ class ToolVote(WrappingPolicy):
         cast = {name: ballot for name, ballot in ballots.items() if ballot.choice is not Choice.ABSENT}
         cast = _recast(cast, Choice.WAS_DONE, Choice.REJECT)  # either way, the call is not to run
         absent = sorted(ballots.keys() - cast.keys())
-        opinion = self._by_ballots(cast, absent, electorate, now)
+        vote = self
+        if electorate.keeps_people and electorate.needs_person and all(seat.human for seat in electorate.seats):
+            vote = ToolVote(without_agents(self.policy, electorate))
+        opinion = vote._by_ballots(cast, absent, electorate, now)
         if opinion.verdict is not Verdict.PENDING:
             return opinion
         deadline = self._by_deadline(cast, electorate, now)
@@ -88,7 +92,22 @@ class ToolVote(WrappingPolicy):
                 needs = opinion.needs or people  # a user's own policy may not say whom it waits for
                 if voters := tuple(name for name in needs if name in to_come):
                     return waiting_for(voters, ", ".join(filter(None, [why, progress_of(opinion)])))
+        if needed := self._people_still_needed(cast, absent, electorate, now):
+            return waiting_for(needed, why)
         return self._by_person(cast, electorate, why)
+
+    def _people_still_needed(
+        self, cast: Ballots, absent: list[str], electorate: Electorate, now: float
+    ) -> tuple[str, ...]:
+        """Those whom the policy waits for besides its agents. An abstention must not let just anybody decide."""
+        if not electorate.keeps_people:
+            return ()
+        people = replace(electorate, seats=tuple(seat for seat in electorate.seats if seat.human))
+        names = {seat.id for seat in people.seats}
+        ballots = {name: ballot for name, ballot in cast.items() if name in names}
+        opinion = ToolVote(without_agents(self.policy, people))._without_deadline(ballots, people, now)
+        to_come = names.difference(cast, absent)
+        return tuple(name for name in opinion.needs if name in to_come)
 
     def _without_deadline(self, cast: Ballots, electorate: Electorate, now: float) -> Opinion:
         cast = _recast(cast, Choice.REQUEST_CHANGES, Choice.REJECT)  # a call cannot be revised
