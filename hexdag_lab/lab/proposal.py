@@ -10,7 +10,7 @@ from typing import Any, NamedTuple, TypedDict, Unpack
 
 from hexdag_lab.agents import Agent, name_of
 from hexdag_lab.core.base import screens
-from hexdag_lab.core.base.errors import HexdagError, NotAllowed, Refused
+from hexdag_lab.core.base.errors import AlreadyDecided, HexdagError, NotAllowed, Refused
 from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.base.secrets import secrets_among
 from hexdag_lab.core.base.titles import as_title
@@ -39,7 +39,7 @@ from hexdag_lab.core.proposals.tool_call import only_by_its_node, takes_no_argum
 from hexdag_lab.core.runs.budget import Budget
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.votes.ballot import Choice, ChoiceLike, ceiling, choice_of, which_counts
-from hexdag_lab.runtime.publish.call_messages import message_alerts
+from hexdag_lab.runtime.publish.call_context import call_alerts, with_edits
 from hexdag_lab.runtime.publish.case_so_far import case_so_far
 from hexdag_lab.runtime.publish.feed import Feed
 from hexdag_lab.runtime.publish.receipts import receipt
@@ -206,9 +206,9 @@ class ProposalHandle(ProposalView):
         lines = diff.text.removesuffix("\n").split("\n") if diff.text else []
         view = RunView(state, self._connection.client.reader(self._run_id), self._viewer)
         tried = list(trial_change_lines(view, self._id))
-        call = proposal.call
-        alerts = message_alerts(view.cases, call) if call is not None and call.last_message else []
-        case = case_so_far(view, visible_to(state, proposal, self._viewer) if self._viewer else proposal)
+        visible_proposal = visible_to(state, proposal, self._viewer) if self._viewer else proposal
+        alerts = call_alerts(view, visible_proposal)
+        case = case_so_far(view, visible_proposal)
         text = pull_request(state, proposal, lines, diff.unseen, self._viewer, tried, alerts=alerts, case=case)
         return text.around(lines)
 
@@ -383,7 +383,11 @@ class ProposalHandle(ProposalView):
         )
         old = self._proposal.cast().get(message.by)
         deciders = self._deciders_instead_of(message.by)
-        answer = self._command(message)
+        try:
+            answer = self._command(message)
+        except AlreadyDecided as late:
+            view = RunView(self.run_state, self._connection.client.reader(self._run_id))
+            raise with_edits(late, view, self._id, message.by) from None
         evidence = self._proposal.evidence
         if message.choice is Choice.APPROVE and evidence is not None and evidence.new_columns:
             file_support().remember_approval(self._connection, self._state, self._id, message.by)

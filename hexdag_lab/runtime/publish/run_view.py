@@ -45,7 +45,7 @@ from hexdag_lab.core.machine.steps.announced import is_decided
 from hexdag_lab.core.machine.steps.shown_data import waiting_intent
 from hexdag_lab.core.machine.studies.opening import evidence_now
 from hexdag_lab.core.proposals.proposal import Check, Effect, Judgement, Proposal, ProposalState, Request, Tally
-from hexdag_lab.core.proposals.tool_call import NEW_MESSAGE, caller_in
+from hexdag_lab.core.proposals.tool_call import EARLIER_NO, NEW_MESSAGE, caller_in
 from hexdag_lab.core.runs.budget import Budget
 from hexdag_lab.core.runs.items import Items
 from hexdag_lab.core.runs.run import SETTLED, NodeRecord, NodeState, RunStatus, Tried
@@ -466,8 +466,10 @@ class ProposalView:
         call = self._proposal.call
         if self._proposal.replaced_by and not why:
             why = f"; not run, because {NEW_MESSAGE}, and {self.other} shows it"
-        elif call is not None and call.last_message and (messages := describe_messages(self._cases, call)):
+        elif call is not None and self._state.queue and (messages := describe_messages(self._cases, call)):
             why += f"; {messages}"
+        if call is not None and call.earlier_no:
+            why += f"; {EARLIER_NO.lower()}: {call.earlier_no}"
         by = caller_in(self.proposer, [self.speaker or ""])
         return safe_line(f"<Proposal {self.id} by {by}: {self.state}, {self.summary}{why}>")
 
