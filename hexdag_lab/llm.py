@@ -25,7 +25,16 @@ from .agent_tools.case_text import bad_cases_text, prompts_text, tested_text
 from .agent_tools.model_experimenter import Experiments
 from .agent_tools.outcome import thread_text
 from .agents.agent import Agent, node_names
-from .agents.answers import MAX_STEPS, MAX_STEPS_IN_PLAN, BallotAnswer, WordsAnswer, change_form
+from .agents.answers import (
+    MAX_NEW,
+    MAX_NEW_IN_PLAN,
+    MAX_STEPS,
+    MAX_STEPS_IN_PLAN,
+    BallotAnswer,
+    WordsAnswer,
+    change_form,
+    fills_form,
+)
 from .agents.change_steps import change_of, in_own_names, new_names, objections
 from .agents.model_config import (
     ANSWER,
@@ -56,6 +65,7 @@ from .agents.prompt_context import (
     tool_call_text,
     unread_text,
 )
+from .agents.proposals_text import latest, open_changes_text, own_proposals_text
 from .agents.recordings import REVISION, NotRecorded
 from .agents.review_text import messages_text, own_proposal_text, words_of
 from .agents.run_inputs import RunInput, describe_inputs, inputs_text
@@ -76,17 +86,18 @@ from .core.machine.explain.story import sentence
 from .core.machine.queues.table import is_stage
 from .core.machine.state import RunState
 from .core.machine.studies.opening import terms_of
-from .core.proposals.proposal import Proposal, ProposalState, Request
+from .core.proposals.proposal import Proposal, Request
 from .core.proposals.turn import AgentTurn
 from .core.runs.agent_calls import Call, CallOutcome
 from .core.runs.attempt import Spending
 from .core.runs.run import NodeState
 from .core.votes.agent import event_patterns
-from .core.votes.ballot import Ballot, Choice
+from .core.votes.ballot import Ballot
 from .lab import Run
 from .runtime.agents.agent_runner import Context
 from .runtime.agents.prompts import change_prompts, find_prompts
 from .runtime.agents.stored_catalog import catalog_for
+from .runtime.agents.watcher import Watcher
 from .runtime.publish.call_context import conversation_before, unread_messages, why_call_is_unreadable
 from .runtime.publish.case_so_far import earlier_stages
 from .runtime.publish.run_view import ProposalView, RunView, has_no_preview, read_input
@@ -98,7 +109,6 @@ _log = logging.getLogger(__name__)
 
 GRACE = 5.0  #: seconds that the lab waits longer than the agent's own timeout
 THREAD_TOKENS = 8000  #: of the earlier revisions of a proposal, with their requests and the changes since
-MAX_EARLIER = 5  #: of an agent's own proposals in a prompt, and of the requests for changes to them
 MAX_OPERATIONS_IN_PLAN = 50  #: of a larger catalog, a planner sees those that match its goal best
 _RESULT_EVENTS = ("NodeSucceeded", "NodeReused")
 _WORD = re.compile(r"[\w-]+")
@@ -171,12 +181,13 @@ class LLMAgent(Agent):
             `OPENAI_API_KEY`.
         fallback: A model or `Endpoint` to use if the first one does not answer.
         goal: The goal of the lab, by which the agent judges and proposes.
-        votes: Whether it votes.
+        votes: Whether it votes. If not, it has no weight, and no vote waits for it.
         proposes: The events after which it may propose, such as `{"NodeFailed", "NodeSucceeded:fit_*"}`.
         plans: Whether it proposes the graph for a run's goal, and a repair after a node has failed for good. It can
             then also set parameters and have finished nodes run again, and it sees short values of the run's inputs.
         watches: The nodes after whose success it may propose. It reads their results, the nodes below them wait for
             it, and it sees short values of the run's inputs. "research" also stands for a planned `research_1`.
+            One call covers all results that have come by then, except with `record` or `rehearse`.
         holds: Whether the nodes below an event's node wait until it has answered, and its proposal is decided.
         reads: The nodes whose results it gets whole when it proposes or votes, such as `{"research", "fit_*"}`. Of
             other results it sees 60 characters at most. A node with `preview=False` is refused. When it votes on
@@ -583,7 +594,7 @@ def _columns(name: str, preview: Preview) -> Iterator[str]:
 
 
 @dataclass(frozen=True)
-class Proposes:
+class Proposes(Watcher):
     """The `on_event` function of an `LLMAgent`: proposes changes after certain events."""
 
     mind: Mind
@@ -592,32 +603,45 @@ class Proposes:
 
     takes_past: ClassVar[bool] = True  #: what happened before it joined comes as one list, for one call of the model
 
-    async def __call__(self, event: AnyEvent, context: Context) -> Changeset | None:
-        events = [each for each in (event if isinstance(event, list) else [event]) if self._matches(each, context)]
+    async def __call__(self, event: AnyEvent | list[AnyEvent], context: Context) -> Changeset | None:
+        given = event if isinstance(event, list) else [event]
+        events = [each for each in given if self.wants(each, context.agent, context.run.state)]
         if not events:
             return None
-        event = events[-1]
-        node = event.stage if isinstance(event, CaseEnded) else event.node
-        happened = sentence(event)
-        focus = (node,) if node else ()
-        line = f"What has just happened: {framed(happened, 'the lab')}"
-        occasion = _Occasion(PROPOSE, str(node or event.kind), context.agent, happened, line, focus)
+        if getattr(context, "past", False):
+            events = events[-1:]
+        last = events[-1]
+        nodes = [each.stage if isinstance(each, CaseEnded) else each.node for each in events]
+        focus = tuple(dict.fromkeys(filter(None, nodes)))
+        line = "What has just happened: " + "\n".join(framed(sentence(each), "the lab") for each in events)
+        occasion = _Occasion(PROPOSE, str(nodes[-1] or last.kind), context.agent, sentence(last), line, focus)
         change = await _drafted(self.mind, context, occasion, self.edits)
-        return None if change.empty else change.because(change.reason, _revised(context, event, change))
+        return None if change.empty else change.because(change.reason, _revised(context, last, change))
 
-    def _matches(self, event: AnyEvent, context: Context) -> bool:
-        state = context.run.state
+    def piles_up(self, event: AnyEvent, state: RunState) -> bool:
+        # Which results come together depends on timing, so a recording would not replay.
+        has_recording = self.mind.record is not None or self.mind.rehearse is not None
+        return not has_recording and self._is_watched(event, state)
+
+    def _is_watched(self, event: AnyEvent, state: RunState) -> bool:
+        return event.kind in _RESULT_EVENTS and event.node in _watched(self.mind.watches, state.dag)
+
+    def is_full(self, change: Changeset, agent: str, state: RunState) -> bool:
+        most_new = MAX_NEW_IN_PLAN if self.mind.plans else MAX_NEW
+        return agent in state.seats and fills_form(change, _most_steps(state, agent, self.mind), most_new)
+
+    def wants(self, event: AnyEvent, agent: str, state: RunState) -> bool:
         # `Replies` is asked for these.
         if isinstance(event, ProposalRejected | BallotCast):
-            is_own = state.proposals[event.proposal].by == context.agent
+            is_own = state.proposals[event.proposal].by == agent
             if is_own and state.discussion.was_asked_to_revise(event.proposal):
                 return False
         if self.mind.plans and event.kind in ("RunStarted", "NodeFailed"):
             return False
-        if event.kind in _RESULT_EVENTS and event.node in _watched(self.mind.watches, state.dag):
+        if self._is_watched(event, state):
             return True
         names = [f"{event.kind}:{event.node or ''}"]
-        if isinstance(event, CaseEnded) and _needs_fix(event, state, context.agent):
+        if isinstance(event, CaseEnded) and _needs_fix(event, state, agent):
             names.append(f"NodeFailed:{event.stage}")
         return any(fnmatchcase(name, each) for name in names for each in event_patterns(self.at))
 
@@ -715,6 +739,7 @@ async def _drafted(mind: Mind, context: Context, occasion: _Occasion, edits: boo
     read = WholeInputs(results)
     stages = _stages_read(mind, context.run)
     prompts = find_prompts(context.run, stages) if edits else {}
+    replaced = "" if occasion.turn is None else occasion.turn.proposal
     prompt = [
         goal,
         _catalog_text(operations, context),
@@ -727,7 +752,8 @@ async def _drafted(mind: Mind, context: Context, occasion: _Occasion, edits: boo
         *missing,
         *bad_cases_text(context.run, stages),
         *prompts_text(prompts),
-        f"Your proposals so far: {_own(context) or 'none'}",
+        *open_changes_text(state, replaced),
+        own_proposals_text(state, context.agent, replaced),
         *messages_text(state, context.agent),
         *_requests_text(context, occasion.turn),
         occasion.line,
@@ -776,9 +802,10 @@ async def _drafted(mind: Mind, context: Context, occasion: _Occasion, edits: boo
         matter="\n".join([goal, f"Operations: {listed}", occasion.text, asked]) + read.recording_key,
         link=_link_of(context),
     )
-    change = change_for(await _ask_about(mind, question, read, _log.warning))
+    answer = await _ask_about(mind, question, read, _log.warning)
+    change = change_for(answer)
     assert isinstance(change, Changeset)
-    return change
+    return change if form is WordsAnswer else change.because(change.reason, title=answer.title or "")
 
 
 def _operations_for(mind: Mind, context: Context, occasion: _Occasion) -> tuple[Operation, ...]:
@@ -914,22 +941,6 @@ def _is_hidden(run: RunView, node: str) -> bool:
     return has_no_preview(run, run.state.dag.entries[node].spec, run.state.nodes[node])
 
 
-def _own(context: Context) -> str:
-    mine = [p for p in context.run.state.proposals.values() if p.by == context.agent]
-    revised = {p.in_reply_to for p in mine}
-    return "; ".join(_latest([f"{p.summary}: {_outcome(p, revised)}" for p in mine]))
-
-
-def _outcome(proposal: Proposal, revised: set[str]) -> str:
-    """A request for changes can end a vote as rejected, but is no rejection of the idea."""
-    if proposal.version is None and proposal.id in revised:
-        return "replaced by your next revision"
-    is_refused = any(ballot.choice is Choice.REJECT for ballot in proposal.ballots)
-    if proposal.state is ProposalState.REJECTED and proposal.requests and not is_refused:
-        return "changes were requested"
-    return proposal.state.value.lower()
-
-
 def _open_requests(context: Context) -> list[Request]:
     """The requests for changes, without those on earlier revisions of a change that is applied."""
     proposals = context.run.state.proposals
@@ -947,17 +958,11 @@ def _requests_text(context: Context, turn: AgentTurn | None) -> list[str]:
     asked = _open_requests(context)
     if not asked or (turn is not None and turn.proposal):
         return []
-    lines = _latest([f"- {words_of(context.run.state, request.by, request.text)}" for request in asked])
+    lines = latest([f"- {words_of(context.run.state, request.by, request.text)}" for request in asked])
     return ["\n".join(["What voters ask of you:", *lines])]
 
 
 def _feedback(context: Context) -> str:
     """The requests for changes, as recordings have them."""
     asked = [request for requests in context.feedback.values() for request in requests]
-    return " ".join(_latest([framed(request.text, request.by, len(request.text)) for request in asked]))
-
-
-def _latest(texts: list[str]) -> list[str]:
-    """The last few texts, after a count of the others."""
-    earlier = len(texts) - MAX_EARLIER
-    return [f"({earlier} earlier ones are left out)", *texts[earlier:]] if earlier > 0 else texts
+    return " ".join(latest([framed(request.text, request.by, len(request.text)) for request in asked]))

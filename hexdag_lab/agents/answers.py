@@ -9,6 +9,7 @@ nor a node that is not in the catalog, nor text in a name.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from fractions import Fraction
 from typing import Annotated, Any, Literal, Union
 
 from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, create_model, model_validator
@@ -16,6 +17,7 @@ from typing_extensions import TypeAliasType
 
 from hexdag_lab.core.base.errors import DagError
 from hexdag_lab.core.dag.catalog import Operation
+from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.code.signature.annotations import is_open
 from hexdag_lab.core.votes.ballot import Ballot, Choice, plain_word
 
@@ -91,7 +93,22 @@ def change_form(
         __base__=_Form,
         reason=(str, Field(max_length=MAX_REASON, description="why, in a sentence or two")),
         steps=(list[step], Field(max_length=most, description="no steps: change nothing")),
+        title=(str | None, Field(None, description="a few words, as the heading of the change")),
     )
+
+
+def fills_form(change: Changeset, most_steps: int, most_new: int) -> bool:
+    """Whether the answer that made a change had no room for another branch of the size of its own.
+
+    A model that needs three nodes for each finding stops at six of eight."""
+    added = set(change.added)
+    rewired = [(up, down) for up, down in change.edges if down not in added and {up, down}.isdisjoint(change.removed)]
+    steps = len(change.nodes) + len(rewired)
+    branches = len(added - {up for up, down in change.edges if down in added}) or steps
+    if not branches:
+        return False
+    growth = Fraction(branches + 1, branches)
+    return steps * growth > most_steps or len(added) * growth > most_new
 
 
 class WordsAnswer(_Form):

@@ -190,7 +190,10 @@ async def _answer(attempt: ModelAttempt) -> Any:
 
 def _question_key(question: ModelQuestion, endpoint: Endpoint, messages: list[ModelMessage]) -> str:
     """A question in a recording: the model, the schema of the answer, the prompt, and the later messages."""
-    form = sha256(dumps(TypeAdapter(question.form).json_schema(), sort_keys=True).encode()).hexdigest()
+    schema = TypeAdapter(question.form).json_schema()
+    if question.purpose == "propose":
+        schema["properties"].pop("title", None)  # it is optional, and the keys of earlier releases lack it
+    form = sha256(dumps(schema, sort_keys=True).encode()).hexdigest()
     lines = [f"model {endpoint.name}", f"form {form}", question.instructions, question.matter or question.prompt]
     for message in messages[1:]:
         for part in message.parts:

@@ -16,7 +16,9 @@ from collections import deque
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from concurrent.futures import Future
 from contextlib import suppress
+from dataclasses import replace
 from functools import partial
+from math import inf
 from typing import Any, NamedTuple, TypeVar
 
 from hexdag_lab.blobs import WriteGate
@@ -53,7 +55,9 @@ from hexdag_lab.worker.context import check_printable
 from hexdag_lab.worker.failures import message_of
 from hexdag_lab.worker.reporter.agent_link import AgentLink
 
+from .places import Places
 from .prompts import BadCase, change_prompts, find_prompts, read_bad_cases
+from .watcher import Watcher
 
 T = TypeVar("T")
 VOTE_SECONDS = HOOK_SECONDS = ANSWER_SECONDS
@@ -147,6 +151,12 @@ class _Earlier(NamedTuple):
     seq: int
 
 
+class _Answered(NamedTuple):
+    """In place of an event that an agent has answered already, together with an earlier one."""
+
+    seq: int
+
+
 class AgentRunner:
     """Asks agents on behalf of one controller; with an `id`, those of one process that does not lead."""
 
@@ -155,7 +165,9 @@ class AgentRunner:
         self._functions: dict[str, AgentFunctions] = {}
         self.catalog = Catalog()
         self._shipped: dict[tuple[Any, ...], AgentFunctions] = {}
-        self._places = asyncio.Semaphore(AT_ONCE)
+        self._places = Places(AT_ONCE, door.put)
+        self._unbegun_votes: set[tuple[str, str, str]] = set()
+        self._failed_at: dict[tuple[str, str], float] = {}  # by run and agent: its last failure that counts
         self._queues: dict[tuple[str, str], deque[Any]] = {}
         self._tasks: set[asyncio.Task[None]] = set()
         self._writes = WriteGate()
@@ -216,14 +228,27 @@ class AgentRunner:
 
     def ask(self, run: str, proposal: str, agent: str) -> None:
         """Ask an agent for its ballot; the answer comes as a command."""
-        started(self._ask(run, proposal, agent), self._tasks)
+        if (run, proposal, agent) not in self._unbegun_votes:  # a call that still waits will show the new question
+            self._unbegun_votes.add((run, proposal, agent))
+            started(self._ask(run, proposal, agent), self._tasks)
 
     async def _ask(self, run: str, proposal: str, agent: str) -> None:
+        """Waits for a place, and asks an agent for its ballot unless the vote has been decided meanwhile."""
+        try:
+            own = await self._ours(run, agent, lambda state: _has_voted(state, proposal, agent))
+            await self._places.free.acquire()
+        finally:
+            self._unbegun_votes.discard((run, proposal, agent))
+        try:
+            view = self._door.view(run).seen_by(agent)
+            if own is not None and not _has_voted(view.state, proposal, agent):
+                await self._call_vote(own, view, proposal, agent)
+        finally:
+            self._places.free.release()
+
+    async def _call_vote(self, own: AgentFunctions, view: RunView, proposal: str, agent: str) -> None:
         """Calls an agent's vote function and submits its ballot. An error or a timeout makes the agent absent."""
-        own = await self._ours(run, agent, lambda state: _has_voted(state, proposal, agent))
-        if own is None:
-            return None
-        view = self._door.view(run).seen_by(agent)
+        run, began = view.id, time.monotonic()
         if agent in view.state.suspended:
             return self._absent(run, proposal, agent, f"suspended: {view.state.suspended[agent]}")
         if own.vote is None:
@@ -231,15 +256,22 @@ class AgentRunner:
         try:
             shown = ProposalView(view.state.proposals[proposal], view.state, agent, read=reader_of(view))
             context = self.context(run, agent, view, shown)
-            answer = await self._call(own.vote, own.seconds or VOTE_SECONDS, context)
+            answer = await _call(own.vote, own.seconds or VOTE_SECONDS, context)
             said = _cast(answer if isinstance(answer, Ballot) else Ballot(answer), proposal, agent)
         except Exception as error:  # an agent's own code: its error makes it absent
-            return None if self._was_tested_since(view, proposal) else self._absent(run, proposal, agent, _text(error))
+            if self._was_tested_since(view, proposal) or _has_voted(self._door.view(run).state, proposal, agent):
+                return None
+            return self._absent(run, proposal, agent, _text(error), overlaps=self._overlaps(run, agent, began))
         if self._was_tested_since(view, proposal):
             return None
         if self._is_reviewer(run, agent):
             return self._door.put(run, ms.Reviewed(said.at, proposal, agent, said.choice, said.reason))
-        return self._door.put(run, said)
+        if self.id:  # another process leads, and may be away for long
+            return self._door.put(run, said)
+        # The place stays taken until the ballot is counted, because it may spare the next voter its call.
+        with suppress(HexdagError):
+            await asyncio.wrap_future(self._door.command(run, said))
+        return None
 
     def _was_tested_since(self, view: RunView, proposal: str) -> bool:
         """Whether a test has ended since `view`. The agent is then asked again, and its first answer is void."""
@@ -266,11 +298,18 @@ class AgentRunner:
         link = AgentLink(agent, reserve, store)
         return Context(agent, view, proposal, self.catalog, called, link=link, shipping=self._shipping)
 
-    def _absent(self, run: str, proposal: str, agent: str, why: str) -> None:
+    def _overlaps(self, run: str, agent: str, began: float) -> bool:
+        """Note that a call has failed. Returns whether it ran at the same time as one whose failure counts."""
+        if began < self._failed_at.get((run, agent), -inf):
+            return True
+        self._failed_at[run, agent] = time.monotonic()
+        return False
+
+    def _absent(self, run: str, proposal: str, agent: str, why: str, *, overlaps: bool = False) -> None:
         if self._is_reviewer(run, agent):
             self._door.put(run, ms.Reviewed(time.time(), proposal, agent, Choice.ABSENT, encodable(why)))
         else:
-            self._door.put(run, ms.VoterAbsent(time.time(), proposal, agent, why))
+            self._door.put(run, ms.VoterAbsent(time.time(), proposal, agent, why, overlaps=overlaps))
 
     # -- questions
 
@@ -289,7 +328,8 @@ class AgentRunner:
             if own.answer is None:
                 raise _Silent(NOT_HERE)
             context = self.context(run, agent, view)._replace(question=asked)
-            value = await self._call(own.answer, own.seconds or VOTE_SECONDS, *_wanted(own.answer, asked, context))
+            async with self._places.free:
+                value = await _call(own.answer, own.seconds or VOTE_SECONDS, *_wanted(own.answer, asked, context))
             if value is None:
                 raise _Silent("it has none")
             message = ms.AnswerQuestion(time.time(), question, agent, asked.written(value), "rule", asked.number)
@@ -308,13 +348,16 @@ class AgentRunner:
     async def _ask_reply(self, run: str, id_: int, agent: str) -> None:
         """Runs an agent's turn, and submits what comes of it: words, a proposal or a failure."""
         own = await self._ours(run, agent, lambda state: state.discussion.open_turn(id_, agent) is None)
-        view = self._door.view(run).seen_by(agent)
-        turn = view.state.discussion.open_turn(id_, agent)
-        if own is None or turn is None:
+        if own is None:
             return
         words = failure = ""
         try:
-            answer = await self._call_reply(own, turn, view)
+            async with self._places.for_holder(self._door.view(run).state, agent):
+                view = self._door.view(run).seen_by(agent)
+                turn = view.state.discussion.open_turn(id_, agent)
+                if turn is None:
+                    return
+                answer = await self._call_reply(own, turn, view)
             if isinstance(answer, str):
                 words = encodable(shortened(answer, MOST_REASON))
             else:
@@ -336,7 +379,7 @@ class AgentRunner:
         if view.state.operations and not self.catalog and self._door.stored_catalog is not None:
             # A service or a terminal leads, and the process that had the catalog has ended.
             context = context._replace(catalog=await _once_there(self._door.stored_catalog))
-        answer = await self._call(own.reply, own.seconds or HOOK_SECONDS, turn, context)
+        answer = await _call(own.reply, own.seconds or HOOK_SECONDS, turn, context)
         if answer is None or isinstance(answer, str):
             return str(answer or "")
         if not isinstance(answer, Changeset):
@@ -353,6 +396,7 @@ class AgentRunner:
             return
         events = list(events)
         state = self._door.view(run).state
+        self._places.pause_holds(state)
         shown = [event for event in events if is_hooked(state, event)]
         late = {e.seat.id: _Earlier(e.seq) for e in events if isinstance(e, SeatTaken) and e.past}
         for agent, seen in agents.items():
@@ -385,14 +429,50 @@ class AgentRunner:
                 if isinstance(event, _Earlier):
                     seen = seen.then(await self._show_past(run, agent, own, event.seq))._replace(upto=event.seq)
                     continue
-                seen = seen.then(await self._show_one(run, agent, own, event))._replace(upto=event.seq)
+                if self._needs_call(run, agent, own, event):
+                    seen = seen.then(await self._show_news(run, agent, own, event))
+                seen = seen._replace(upto=event.seq)
                 if seen.broke:  # the next ones wait until this is recorded: it may be the last that it is shown
                     break
-                if any(hold.agent == agent for hold in self._door.view(run).state.holds):
+                is_holding = any(hold.agent == agent for hold in self._door.view(run).state.holds)
+                if is_holding and pending and self._needs_call(run, agent, own, pending[0]):
                     break  # nodes wait for this answer, and the agent's time for the next event begins with it
             if seen.upto:
-                self._door.put(run, ms.HooksReturned(time.time(), agent, seen.upto, seen.failure, seen.broke))
+                self._door.put(run, seen.message(agent))
         del self._queues[run, agent]
+
+    def _needs_call(self, run: str, agent: str, own: AgentFunctions, event: AnyEvent | _Earlier | _Answered) -> bool:
+        if isinstance(event, _Earlier) or not isinstance(own.on_event, Watcher):
+            return True
+        return not isinstance(event, _Answered) and own.on_event.wants(event, agent, self._door.view(run).state)
+
+    async def _show_news(self, run: str, agent: str, own: AgentFunctions, event: AnyEvent) -> _Seen:
+        """Show an agent its next event, together with those of the same kind that come until its call begins."""
+        watcher = own.on_event
+        if not isinstance(watcher, Watcher) or not watcher.piles_up(event, self._door.view(run).state):
+            return await self._show_one(run, agent, own, event)
+        pending = self._queues[run, agent]
+        calls = 0
+        while True:
+            async with self._places.for_holder(self._door.view(run).state, agent):
+                state = self._door.view(run).state
+                later = [each for each in pending if not isinstance(each, _Earlier | _Answered)]
+                pile = [event, *(each for each in later if watcher.piles_up(each, state))]
+                answer = await self._call_hook(run, agent, own, pile)
+            if isinstance(answer, _Seen):
+                seen = answer
+                break
+            # Each proposal is named after one of the events. An earlier answer, also before a crash, has used some.
+            unused = (each for each in pile if _proposal_id(run, agent, each.seq) not in state.proposals)
+            seen = await self._propose_answer(run, agent, next(unused, event), answer, pile)
+            calls += 1
+            # There are never more calls than events, so a model that always fills its form comes to rest.
+            if seen.failure or calls == len(pile) or not watcher.is_full(answer, agent, state):
+                break
+            self._places.restart_holds(run, agent)
+        if not seen.failure:  # else the next event is another chance
+            _mark_answered(pending, pile)
+        return seen
 
     async def _show_past(self, run: str, agent: str, own: AgentFunctions, upto: int) -> _Seen:
         """Show an agent the events before it joined: one by one, or as one list if its function takes that."""
@@ -414,67 +494,96 @@ class AgentRunner:
         self, run: str, agent: str, own: AgentFunctions, event: AnyEvent, past: Sequence[AnyEvent] = ()
     ) -> _Seen:
         """Show an event to an agent, and propose its answer. `past`: the event is from before the agent joined."""
-        view = self._door.view(run).seen_by(agent)
+        is_list = bool(past) and getattr(own.on_event, "takes_past", False)
+        async with self._places.for_holder(self._door.view(run).state, agent):
+            answer = await self._call_hook(run, agent, own, list(past) if is_list else event, is_past=bool(past))
+        return answer if isinstance(answer, _Seen) else await self._propose_answer(run, agent, event, answer)
+
+    async def _call_hook(
+        self, run: str, agent: str, own: AgentFunctions, news: AnyEvent | list[AnyEvent], *, is_past: bool = False
+    ) -> Changeset | _Seen:
+        """Calls an agent's `on_event`. Returns the change that it proposes, or else how the call has ended."""
+        view, began = self._door.view(run).seen_by(agent), time.monotonic()
         if agent in view.state.suspended:
             return _Seen()
         if own.on_event is None:
             return _Seen(NOT_HERE)
         try:
-            if getattr(own.on_event, "takes_past", False) and past:
-                shown: Any = [seen_by(each, agent, view.state) for each in past]
-            else:
-                shown = seen_by(event, agent, view.state)
-            context = self.context(run, agent, view)._replace(past=bool(past))
-            answer = await self._call(own.on_event, own.seconds or HOOK_SECONDS, shown, context)
-            if answer is None:
-                return _Seen()
-            if not isinstance(answer, Changeset):
-                return _Seen(f"on_event returned {type(answer).__name__}; it must return a Changeset or None", True)
-            return _Seen() if answer.empty else _Seen(await self._propose(run, agent, event, answer))
-        except StoreUnavailable as error:  # no fault of the agent: its proposal is saved, or nobody can save it
+            visible = partial(seen_by, viewer=agent, state=view.state)
+            shown = list(map(visible, news)) if isinstance(news, list) else visible(news)
+            context = self.context(run, agent, view)._replace(past=is_past)
+            answer = await _call(own.on_event, own.seconds or HOOK_SECONDS, shown, context)
+            if answer is not None and not isinstance(answer, Changeset):
+                raise _Silent(f"on_event returned {type(answer).__name__}; it must return a Changeset or None")
+        except StoreUnavailable as error:  # no fault of the agent
             return _Seen(_text(error))
         except Exception as error:  # an agent's own code: its error is recorded
+            overlaps = self._overlaps(run, agent, began)
+            return _Seen(_text(error), True, overlaps=overlaps, timed_out=isinstance(error, _TooSlow))
+        return _Seen() if answer is None or answer.empty else answer
+
+    async def _propose_answer(
+        self, run: str, agent: str, event: AnyEvent, answer: Changeset, pile: Sequence[AnyEvent] = ()
+    ) -> _Seen:
+        """Propose the change that `on_event` has returned. `pile`: all the events that it has answered with it."""
+        try:
+            return _Seen(await self._propose(run, agent, event, answer, pile))
+        except StoreUnavailable as error:  # no fault of the agent: its proposal is saved, or nobody can save it
+            return _Seen(_text(error))
+        except Exception as error:  # its change cannot be shipped
             return _Seen(_text(error), True)
 
-    async def _propose(self, run: str, agent: str, event: AnyEvent, answer: Changeset) -> str:
+    async def _propose(
+        self, run: str, agent: str, event: AnyEvent, answer: Changeset, pile: Sequence[AnyEvent] = ()
+    ) -> str:
         about = event.proposal
         cause = event.node or (about.id if isinstance(about, Proposal) else about) or ""
         cause = REST if isinstance(event, RunFinished) else cause
-        return await self._send_proposal(run, agent, event.seq, answer, cause)
+        return await self._send_proposal(run, agent, event.seq, answer, cause, answers=tuple(each.seq for each in pile))
 
-    async def _send_proposal(self, run: str, agent: str, seq: int, answer: Changeset, cause: str, turn: int = 0) -> str:
+    async def _send_proposal(
+        self,
+        run: str,
+        agent: str,
+        seq: int,
+        answer: Changeset,
+        cause: str,
+        turn: int = 0,
+        answers: tuple[int, ...] = (),
+    ) -> str:
         """Propose an agent's answer to the event `seq`. Returns why that was refused, if it was."""
         await asyncio.to_thread(check_printable, answer)
         changeset = await asyncio.to_thread(self._shipping.changeset, answer)
         replaces = answer.in_reply_to or ""
-        id_, reason = f"{run}/{agent}-{seq}", encodable(checked_as(str, answer.reason or "", "the reason"))
+        id_, reason = _proposal_id(run, agent, seq), encodable(checked_as(str, answer.reason or "", "the reason"))
         message = checked(
             ms.Propose(time.time(), id_, changeset, agent, reason, in_reply_to=replaces, cause=cause, turn=turn)
         )
+        message = replace(message, answers=answers)
         said = await _once_there(lambda: asyncio.wrap_future(self._door.command(run, message)))
         if not isinstance(said, Refused) or said.rule == "id-taken":  # it was sent before, perhaps with another change
             return ""
         return f"its proposal was refused: {said}"
 
-    async def _call(self, function: Callable[..., Any], seconds: float, *arguments: Any) -> Any:
-        """Runs an agent's function, sync or async, on a thread. Raises `_TooSlow` after `seconds`."""
 
-        def call() -> Any:
-            try:
-                answer = function(*arguments)
-            except StopIteration as error:  # a future cannot hold it, so the call would seem to hang
-                raise RuntimeError("the function raised StopIteration") from error
-            return asyncio.run(_awaited(answer)) if inspect.isawaitable(answer) else answer
+async def _call(function: Callable[..., Any], seconds: float, *arguments: Any) -> Any:
+    """Runs an agent's function, sync or async, on a thread. Raises `_TooSlow` after `seconds`."""
 
-        async with self._places:
-            calling = asyncio.ensure_future(on_thread(call, "hexdag-agent"))
-            try:
-                await asyncio.wait([calling], timeout=seconds)
-                if not calling.done():
-                    raise _TooSlow(f"no answer within {seconds:g} s")
-                return calling.result()
-            finally:
-                calling.cancel()
+    def call() -> Any:
+        try:
+            answer = function(*arguments)
+        except StopIteration as error:  # a future cannot hold it, so the call would seem to hang
+            raise RuntimeError("the function raised StopIteration") from error
+        return asyncio.run(_awaited(answer)) if inspect.isawaitable(answer) else answer
+
+    calling = asyncio.ensure_future(on_thread(call, "hexdag-agent"))
+    try:
+        await asyncio.wait([calling], timeout=seconds)
+        if not calling.done():
+            raise _TooSlow(f"no answer within {seconds:g} s")
+        return calling.result()
+    finally:
+        calling.cancel()
 
 
 class _Seen(NamedTuple):
@@ -483,12 +592,31 @@ class _Seen(NamedTuple):
     failure: str = ""
     broke: bool = False
     upto: int = 0
+    overlaps: bool = False
+    timed_out: bool = False
 
     def then(self, later: _Seen) -> _Seen:
         return later if later.failure else self
 
+    def message(self, agent: str) -> ms.HooksReturned:
+        return ms.HooksReturned(
+            time.time(), agent, self.upto, self.failure, self.broke, overlaps=self.overlaps, timed_out=self.timed_out
+        )
+
+
+def _mark_answered(pending: deque[Any], pile: Sequence[AnyEvent]) -> None:
+    """The events keep their places, because an agent's progress is journaled in the order of the events."""
+    answered = {event.seq for event in pile}
+    marked = [_Answered(event.seq) if event.seq in answered else event for event in pending]
+    pending.clear()
+    pending.extend(marked)
+
 
 NOT_HERE = "the process that added it has ended, and its function could not be shipped"
+
+
+def _proposal_id(run: str, agent: str, seq: int) -> str:
+    return f"{run}/{agent}-{seq}"
 
 
 def _has_voted(state: RunState, proposal: str, agent: str) -> bool:

@@ -128,7 +128,7 @@ def test_the_form_can_be_filled_in_if_a_server_makes_each_field_required(form):
     strict = OpenAIJsonSchemaTransformer(portable(form.model_json_schema()), strict=True).walk()
     step = add("write", params={"notes": None, "audience": "everybody"}, notes="found", audience="topic")
     step["after"] = []
-    jsonschema.validate({"reason": "", "steps": [step]}, strict)
+    jsonschema.validate({"reason": "", "steps": [step], "title": None}, strict)
     spec = made(form, step).new_specs["write_1"]
     assert (spec.inputs, spec.params) == ({"notes": "found", "audience": "topic"}, {})
 
