@@ -36,7 +36,7 @@ from .journal.hmac_key import HmacKey
 from .journal.journal import EventHistory
 from .journal.run_list import Deletion
 from .journal.store_schema import LeaderRequest
-from .leader.leader_lease import LEASE_SECONDS, health, holding, led, said_by_leader
+from .leader.leader_lease import LEASE_SECONDS, health, holding, lasting_leader, led, said_by_leader
 from .publish.feed import Feed
 from .publish.followed_runs import FollowedRuns
 from .publish.run_view import RunView
@@ -240,7 +240,7 @@ class Remote:
         if (now := kept_by_now(self.feed(run).state, node, fence)) is not None:
             return now
         gone = f"the result of {node} was only in the memory of workers whose leader is gone"
-        if submitted(self._store.holder(store_schema.LEADER), self._loop).result(TIMEOUT) is None:
+        if submitted(lasting_leader(self._store), self._loop).result(TIMEOUT) is None:
             raise NotFinished(gone)
         try:
             answer = self.command(run, store_schema.Fetch(node, fence)).result(2 * TIMEOUT)

@@ -104,6 +104,8 @@ def test_a_claim_is_refused_taken_over_and_free_again_after_its_release(connecti
     ("owner", "closes", "replaced"),
     [
         (owner_id(), True, True),
+        (f"{owner_id()}:1:brief", True, True),
+        (f"{owner_id()}:1:service:brief", True, False),
         (owner_id(), False, False),
         ("far:1:1:1", False, True),
         ("far:1:1:1" + store_schema.SERVICE, True, False),

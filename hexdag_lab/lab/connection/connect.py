@@ -29,7 +29,7 @@ from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.journal.agent_keys import Keys
 from hexdag_lab.runtime.journal.hmac_key import HmacKey
 from hexdag_lab.runtime.leader.controller import Controller
-from hexdag_lab.runtime.leader.leader_lease import led
+from hexdag_lab.runtime.leader.leader_lease import lasting_leader, led, new_lead_name
 from hexdag_lab.runtime.pools import pool_of
 from hexdag_lab.runtime.stores import owner_id, store_of
 from hexdag_lab.runtime.stores.sqlite_file import NETWORK_FIX, network_problem
@@ -115,11 +115,6 @@ class LeaderOptions(NamedTuple):
         """Whether other processes can read the results after this one has ended."""
         return self.temporary is None or not getattr(self.blobs, "url", "").startswith(self.home.as_uri())
 
-    @property
-    def owner(self) -> str:
-        """The name of this process when it leads."""
-        return owner_id() + self.label
-
     async def enter(self, leader: bool | None) -> Controller | Remote:
         """Open the store, and lead or follow. Raises `LabInUse` if it has to lead and another process does."""
         await self.store.open()
@@ -136,7 +131,7 @@ class LeaderOptions(NamedTuple):
 
     async def lead(self, insist: bool = False, wait_for_pool: bool | None = None) -> Controller | None:
         """A controller that leads, or None if another process does, or will in a moment: unless we `insist`."""
-        if (holder := await self.store.holder(store_schema.LEADER)) is not None and holder != self.owner:
+        if await lasting_leader(self.store) is not None:
             return None
         if not insist and await self.store.holder(store_schema.STANDBY) is not None:
             return None
@@ -150,8 +145,9 @@ class LeaderOptions(NamedTuple):
         if hasattr(made, "blobs"):
             made.blobs = self.blobs
         free = partial(discard, LabStorage(self.store, self.blobs, self.shipping.key, self.place))
+        name = new_lead_name(self.label)
         controller = Controller(
-            self.store, made, self.shipping, self.owner, self.keys, self.ttl, site=self.site, discard=free
+            self.store, made, self.shipping, name, self.keys, self.ttl, site=self.site, discard=free
         )
         pools = self.pool.values() if isinstance(self.pool, Mapping) else (self.pool,)
         wait = "dask" not in pools if wait_for_pool is None else wait_for_pool
@@ -189,7 +185,7 @@ class LeaderOptions(NamedTuple):
 
     async def served(self) -> bool:
         """Whether others may start runs here: a service leads, or will in a moment."""
-        holder = await self.store.holder(store_schema.LEADER)
+        holder = await lasting_leader(self.store)
         return await self.led() if holder is None else holder.endswith(store_schema.SERVICE)
 
     async def summon(self) -> None:

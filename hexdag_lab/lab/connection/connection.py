@@ -10,8 +10,9 @@ from __future__ import annotations
 import asyncio
 import threading
 import time
-from collections.abc import Callable, Container, Coroutine, Iterable, Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from collections.abc import Callable, Container, Coroutine, Iterable, Iterator
+from concurrent.futures import Future, wait
+from contextlib import ExitStack, contextmanager, suppress
 from itertools import count
 from typing import Any, NamedTuple, TypeVar
 
@@ -20,7 +21,7 @@ from hexdag_lab.core.base.errors import HexdagError, LabInUse, Refused, error_wi
 from hexdag_lab.core.base.limits import long_reason
 from hexdag_lab.core.dag.catalog import Catalog
 from hexdag_lab.core.dag.dag import Dag
-from hexdag_lab.core.machine.messages import DECISIONS, Message, Pause, Propose, Resume, StartRun
+from hexdag_lab.core.machine.messages import DECISIONS, Message, Propose, StartRun
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.model_calls import Models
 from hexdag_lab.core.votes.signed import LIFETIME
@@ -34,13 +35,13 @@ from hexdag_lab.runtime.artifacts.results import Tell, being_stored
 from hexdag_lab.runtime.follower import Remote, Unanswered, sent
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.journal.journal import Journal
+from hexdag_lab.runtime.leader.brief_leads import MAX_WAIT
 from hexdag_lab.runtime.leader.controller import Controller
 from hexdag_lab.runtime.leader.leader_lease import led
 from hexdag_lab.runtime.leader.regions import Outlook
-from hexdag_lab.runtime.leader.saved_commands import decide_unled
+from hexdag_lab.runtime.leader.saved_commands import QUEUE_COMMANDS, decide_unled
 from hexdag_lab.runtime.leader.store_retry import Asked, StoreRetry
 from hexdag_lab.runtime.publish.feed import Feed
-from hexdag_lab.runtime.stores import owner_id
 from hexdag_lab.runtime.thread import LoopThread, cancelled
 from hexdag_lab.worker.sandbox.confine import obstacle
 
@@ -55,7 +56,7 @@ from .succession import Succession
 
 T = TypeVar("T")
 
-MAX_HANDOVER = 60.0  #: seconds for which a command waits while the lead changes hands
+LEADER_CHECK = 0.25  #: seconds between two checks that the leader who should answer a command is still there
 SIGNINGS = 5  #: times a message is signed before it counts as refused, if other processes sign for the same agent
 
 
@@ -119,6 +120,7 @@ class Connection:
         self._functions: dict[str, AgentFunctions] = {}
         self._left: list[LabClient] = []
         self._changing = asyncio.Lock()  # held while the client is replaced or closed
+        self._writing = threading.Lock()  # threads that write while nobody leads take turns
         self._succession = Succession(self.store, owner.id, client=lambda: self.client, take_lead=self._take_lead)
         self._entering: list[asyncio.Task[Any]] = []
         self.thread = LoopThread("hexdag-controller")
@@ -242,22 +244,29 @@ class Connection:
         if self.shares:
             self.run(self._succession.resume(run))
 
-    def journal_if_unled(self, queue: str, commands: Sequence[Message]) -> list[Any] | None:
-        """Journal commands for a queue that nobody leads, and return their answers. Returns None if it has a leader.
+    def _journal_if_unled(self, queue: str, command: Message | None) -> Any:
+        """Journal a command for a queue that nobody leads, and return its answer. Returns None if it has a leader.
 
         To lead it for that would start real cases, even on a version that the command is about to revert."""
-        self.check_open()
-        give_up = time.monotonic() + MAX_HANDOVER
-        while not self.leads and self._entrance.launch is None and not self.run(led(self.store, queue)):
+        give_up = time.monotonic() + MAX_WAIT
+        while self._may_lead_briefly and not self.run(led(self.store, queue)):
             self.run(self.check_key())
-            work = decide_unled(self.store, self.shipping, self.keys, queue, commands, process=owner_id())
-            if (answers := self.run(work)) is not None:
+            value = None
+            with self._writing, suppress(LabInUse):  # if the lead is lost, the command is decided again
+                value = self.run(decide_unled(self.store, self.shipping, self.keys, self.feed(queue), queue, command))
+            if value is not None:
                 self.read(queue)
-                return answers
+                return value
             if time.monotonic() > give_up:
                 raise _in_use(f"change queue {queue}")
             self.run(self._succession.resume(queue))  # it returns when that leader has the queue, or has left
+            if self.led:  # it may have loaded the queue without a trace in the summary, if the queue has ended
+                break
         return None
+
+    @property
+    def _may_lead_briefly(self) -> bool:
+        return not self.leads and self._entrance.launch is None
 
     def must_lead(self, what: str) -> None:
         """Lead, or raise `LabInUse`: this cannot be done from another process."""
@@ -297,10 +306,10 @@ class Connection:
             raise StoreAway(f"{away}: votes and changes are not possible until it is back; drafts can be edited")
         if run in self._succession and not self.goes_on(run):  # the leader has left a moment ago
             self.run(self._succession.check())
-        steers_queue = isinstance(message, Propose | Pause | Resume) and self.feed(run).state.queue is not None
-        if steers_queue and (answers := self.journal_if_unled(run, [message])) is not None:
-            return answers[0]
-        if not self.goes_on(run):
+        steers_queue = isinstance(message, (Propose, *QUEUE_COMMANDS)) and self.feed(run).state.queue is not None
+        if steers_queue and (value := self._journal_if_unled(run, message)) is not None:
+            return value
+        if not self._needs_no_leader(run, message) and not self.goes_on(run):
             if self._entrance.launch is None:
                 state = self.client.feed(run).state
                 signed = self._entrance.keys.signed(state, message)
@@ -328,7 +337,10 @@ class Connection:
         for _ in range(SIGNINGS):
             signed = self._signed(run, message)
             try:
-                return answer(self.client.command(run, signed))
+                reply = self.client.command(run, signed)
+                if self._needs_no_leader(run, message):
+                    self._see_through(run, reply)
+                return answer(reply)
             except TimeoutError:
                 text = f"the lab has not confirmed a command for {run} in time, and may still carry it out"
                 raise TimeoutError(f"{text}; check that its store is running") from None
@@ -337,6 +349,17 @@ class Connection:
                     raise
                 last = refused
         raise last
+
+    def _needs_no_leader(self, run: str, message: Message) -> bool:
+        if not isinstance(message, QUEUE_COMMANDS) or not self._may_lead_briefly:
+            return False
+        return self.feed(run).state.queue is not None
+
+    def _see_through(self, queue: str, reply: Future[Any]) -> None:
+        """Wait for the reply to a command in the inbox. If the leader leaves first, decide the command here."""
+        while not reply.done() and not wait([reply], LEADER_CHECK).done:
+            with suppress(StoreAway):  # the command is saved, and its reply may still come
+                self._journal_if_unled(queue, None)
 
     def read(self, run: str) -> RunState:
         """Return a run as the store has it now, and keep its feed up to date. The run is not continued."""

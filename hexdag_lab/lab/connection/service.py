@@ -24,7 +24,7 @@ from hexdag_lab.lab.waiting import told_left
 from hexdag_lab.ports import StoreAway, StoreFull
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.leader.controller import Controller
-from hexdag_lab.runtime.leader.leader_lease import SERVICE_SECONDS, holding
+from hexdag_lab.runtime.leader.leader_lease import SERVICE_SECONDS, holding, lasting_leader, new_lead_name
 from hexdag_lab.runtime.stores import open_store
 from hexdag_lab.runtime.thread import set_within
 from hexdag_lab.worker.process.running_actions import STOP_TIMEOUT
@@ -99,9 +99,8 @@ class Service:
         """A controller that leads, as soon as there is no other leader; None if the service is stopped before."""
         self._say("stands by until the lab has no leader")
         away = False
-        async with holding(
-            self._entrance.store, store_schema.STANDBY, self._entrance.owner, self._entrance.ttl or SERVICE_SECONDS
-        ):
+        name = new_lead_name(self._entrance.label)
+        async with holding(self._entrance.store, store_schema.STANDBY, name, self._entrance.ttl or SERVICE_SECONDS):
             while not self._stopping.is_set():
                 try:
                     controller = await self._entrance.lead(insist=True, wait_for_pool=False)
@@ -206,7 +205,7 @@ class Service:
 async def leader_of(store: str) -> str | None:
     """The leader of the lab in a store: "host:pid:…", or None."""
     async with open_store(store) as found:
-        return await found.holder(store_schema.LEADER)
+        return await lasting_leader(found)
 
 
 async def end(store: str, holder: str) -> None:

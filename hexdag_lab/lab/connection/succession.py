@@ -16,7 +16,7 @@ from hexdag_lab.core.base.errors import HexdagError, Refused, StoreUnavailable
 from hexdag_lab.ports import Store
 from hexdag_lab.runtime.follower import Remote
 from hexdag_lab.runtime.journal import store_schema
-from hexdag_lab.runtime.leader.leader_lease import Term, last_term, led
+from hexdag_lab.runtime.leader.leader_lease import Term, last_term, lasting_leader, led
 from hexdag_lab.runtime.process_ids import process_alive
 
 from .client import LabClient
@@ -58,7 +58,7 @@ class Succession:
 
     async def resume(self, run: str) -> None:
         """Ask the leader once to continue a run that an earlier leader has left. Raises `Refused` if it cannot."""
-        leader = await self._store.holder(store_schema.LEADER)
+        leader = await lasting_leader(self._store)
         if leader is not None and not await led(self._store, run):
             await self._ask(run, leader)
 
@@ -67,8 +67,8 @@ class Succession:
         leader, term = await self._store.holder(store_schema.LEADER), await last_term(self._store)
         if leader is None and (term is None or _is_over(term)):
             await self._take_lead()
-            leader, term = await self._store.holder(store_schema.LEADER), await last_term(self._store)
-        if term is None or term.owner != leader or self._client().leads:
+            term = await last_term(self._store)
+        if term is None or term.owner != await lasting_leader(self._store) or self._client().leads:
             return
         for run in [run for run, asked in list(self._asked.items()) if asked != term]:
             try:
@@ -105,4 +105,4 @@ class Succession:
 
 def _is_over(term: Term) -> bool:
     """Whether a leader without a lease has left for good."""
-    return not term.owner.endswith(store_schema.SERVICE) and (term.released or not process_alive(term.owner))
+    return not term.awaits_service and (term.released or not process_alive(term.owner))

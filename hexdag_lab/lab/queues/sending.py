@@ -12,8 +12,6 @@ from hexdag_lab.lab.connection.connection import Connection
 
 def send(connection: Connection, name: str, commands: Sequence[ms.Message]) -> list[str]:
     """Return the keys that the answers list. Without a leader, nothing runs, and the cases wait for one."""
-    if commands and (answers := connection.journal_if_unled(name, commands)) is not None:
-        return [key for keys in answers for key in keys]
     taken: list[str] = []
     for command in commands:
         try:

@@ -33,7 +33,6 @@ from hexdag_lab.runtime.journal.blob_collection import (
 from hexdag_lab.runtime.journal.journal import Damaged
 from hexdag_lab.runtime.journal.run_list import deletions, listed_runs
 from hexdag_lab.runtime.leader.housekeeping import without_leader
-from hexdag_lab.runtime.stores import owner_id
 
 STORED_WITHIN = 30.0  #: seconds to wait for results that workers are still writing
 SETTLE = 2.0  #: seconds in which a process that has written a value also sends its command
@@ -106,7 +105,7 @@ def _asked(connection: Connection, run: str, request: store_schema.PruneRun | st
     """The leader's answer. Without one, this process takes the lead for a moment, and starts no workers."""
     if not connection.led:
         connection.run(connection.check_key())
-        found = connection.run(without_leader(connection.store, connection.shipping, owner_id(), run, request))
+        found = connection.run(without_leader(connection.store, connection.shipping, run, request))
         if isinstance(found, Refused):
             raise found
         if found is not None:

@@ -13,7 +13,6 @@ from hexdag_lab.core.votes.ballot import Choice
 from hexdag_lab.core.votes.signed import LIFETIME
 from hexdag_lab.lab.connection.connection import Connection
 from hexdag_lab.runtime.leader.saved_commands import decide_saved, saved_commands
-from hexdag_lab.runtime.stores import owner_id
 
 
 def count_saved_votes(connection: Connection, run: str, by: str) -> bool:
@@ -22,7 +21,7 @@ def count_saved_votes(connection: Connection, run: str, by: str) -> bool:
         return False
     with suppress(LabInUse):  # this process lacks the lab's key, or another one has taken the lead
         connection.run(connection.check_key())
-        work = decide_saved(connection.store, connection.shipping, connection.keys, run, process=owner_id(), by=by)
+        work = decide_saved(connection.store, connection.shipping, connection.keys, run, by=by)
         if connection.run(work):
             connection.read(run)
             return True

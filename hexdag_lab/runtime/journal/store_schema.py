@@ -20,6 +20,8 @@ _ID = re.compile("[0-9a-f]{%d}" % (2 * ID_BYTES))  # noqa: UP031
 
 LEADER = "leader"  #: the lease
 STANDBY = "standby"  #: the lease of the process that will become the next leader
+NEXT_LEADER = "next-leader"  #: the lease of a process that waits for a brief lead to end
+BRIEF = ":brief"  #: suffix of a leader's name if it only writes a few commits, and runs nothing
 SERVICE = ":service"  #: suffix of a leader's name if it leads only for other processes
 LAB = "lab"  #: key: a fingerprint of the lab's key
 BLOBS = "blobs"  #: key: the URL of the lab's blobs, if not beside its SQLite file, with an HMAC
@@ -40,6 +42,7 @@ CATALOG = "catalog"  #: key: the pickled operations of the lab, with an HMAC
 OFFSET = "inbox/offset"  #: key: the last row of the inbox that is decided, or for a run without a leader
 NOTEBOOKS = "notebooks"  #: key: the notebook of each run that `lab.live()` has named
 HISTORIES = "histories"  #: key: the notebooks and scripts that have a history
+SUMMARIES = "summary/"  #: prefix of keys
 LED = "led"  #: key: the latest leader
 
 
@@ -109,8 +112,8 @@ def archive(run: str) -> str:
 
 
 def summary(run: str) -> str:
-    """The key of a run's one-line summary."""
-    return f"summary/{run}"
+    """The key of a run's one-line summary. Each append to the run's journal writes it."""
+    return f"{SUMMARIES}{run}"
 
 
 def lessons(run: str) -> str:

@@ -53,12 +53,13 @@ from hexdag_lab.worker.failures import substitute
 from .admission import ProposedCode, admit
 from .archiving import keep_archived
 from .batch import Batch
+from .brief_leads import take_for_good
 from .case_checks import keep_checked
 from .commands import Consumer, drained, serve
 from .effect_handlers import DiscardBlobs, EffectHandlers
 from .housekeeping import Housekeeping
 from .inbox import Inbox, InboxItem, Timers, settle
-from .leader_lease import GuardFailed, LeaderLease, keep_health, tell_health
+from .leader_lease import GuardFailed, JournalChanged, LeaderLease, keep_health, tell_health
 from .led_runs import LedRuns, RunLoader
 from .locks import Locks, claims_of, results_of
 from .paces import LabPaces
@@ -132,9 +133,9 @@ class Controller:
         self._code = ProposedCode(self._shipping.accept, self._task, self._inbox.put_back)
         self._schemas = SchemaImport(lambda: self._runs.states, self._inbox.put_back)
         self._loader = RunLoader(
-            self._store, self._journal, self._shipping, self._runs, self._consumer, self.desk, self._inbox, self.command
+            self._store, self._lead, self._shipping, self._runs, self._consumer, self.desk, self._inbox, self.command
         )
-        if not await self._lead.take():
+        if not await take_for_good(self._store, self._lead):
             return False
         try:
             self._task(self._keep_lead())
@@ -630,6 +631,10 @@ class Controller:
                 guards |= self._sections.guards(run, self._runs.states[run], nodes)
         try:
             await self._lead.commit(puts, append, guards)
+        except JournalChanged as changed:
+            if changed.run in batch.started:  # only this start has to fail
+                raise SchemaError(f"run {changed.run} already exists in this store; choose another id") from None
+            raise
         except StoreFull:
             for run in batch.events:  # their notices and output belong into the next commit
                 self._surroundings.write_again(run)

@@ -28,8 +28,9 @@ from hexdag_lab.runtime.journal.missing_blobs import values_in
 from hexdag_lab.runtime.journal.run_list import Deletion, deletions, listed_runs, no_such_run
 
 from .batch import Batch
+from .brief_leads import briefly
 from .inbox import InboxItem
-from .leader_lease import LeaderLease, briefly
+from .leader_lease import LeaderLease
 
 PER_COMMIT = KEYS - 1  #: keys that are deleted at a time, beside the leader's mark
 
@@ -46,6 +47,7 @@ class Housekeeping:
         summary = await self._store.get(store_schema.summary(run))
         if summary is None:
             return await no_such_run(self._store, run)
+        self._lead.has_read(run, summary)
         state, _ = await self._journal.state(run)
         batch, message = Batch({run: state}), ms.Prune(time.time(), request.by, request.keep, request.study_data)
         batch.apply(run, message, InboxItem(run, message))
@@ -162,10 +164,10 @@ def _chunks(keys: Sequence[str]) -> Iterator[Sequence[str]]:
 
 
 async def without_leader(
-    store: Store, shipping: Shipping, owner: str, run: str, request: store_schema.PruneRun | store_schema.DeleteRun
+    store: Store, shipping: Shipping, run: str, request: store_schema.PruneRun | store_schema.DeleteRun
 ) -> int | Refused | None:
     """Take the lead just for one request, and return the answer. None if another process leads."""
-    async with briefly(store, owner) as lead:
+    async with briefly(store) as lead:
         if lead is None:
             return None
         work = Housekeeping(store, shipping, lead)

@@ -4,6 +4,9 @@ Each commit also writes a mark, "owner token number", guarded by the revision of
 questions. After a lost answer: was the commit done? So the leader can wait for an unreachable store, and nothing is
 journaled twice. After a pause that was longer than the lease, as when a laptop slept: has another process led in
 between? If not, this one takes the lease again. Otherwise it stops leading.
+
+An append to a journal also writes the run's summary, guarded by the revision that this lead has last read or written.
+So rows that were decided on an outdated state are never stored, whatever has happened to the lease.
 """
 
 from __future__ import annotations
@@ -11,6 +14,7 @@ from __future__ import annotations
 import asyncio
 import json
 import logging
+import secrets
 import time
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
@@ -21,8 +25,9 @@ from typing import Any, NamedTuple
 from hexdag_lab.core.base.errors import HexdagError, LabInUse, StoreUnavailable, error_with_fix
 from hexdag_lab.core.base.serial import dumps, loads
 from hexdag_lab.core.runs.worker import Worker
-from hexdag_lab.ports import CommitRefused, Lease, Store, StoreAway, log_level_of
+from hexdag_lab.ports import CommitRefused, Lease, Store, StoreAway, Value, log_level_of
 from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.runtime.process_ids import owner_id
 from hexdag_lab.runtime.thread import cancelled
 
 LEASE_SECONDS = 15.0  #: while a lab is led in a notebook, which may be busy
@@ -32,9 +37,20 @@ RELEASED = " released"  #: ends the last mark of a leader that has given the lea
 _log = logging.getLogger(__name__)
 
 
+def new_lead_name(label: str = "") -> str:
+    """Return a name that no other lead has. A store gives a lease to everybody who asks in its holder's name."""
+    return f"{owner_id()}:{secrets.token_hex(4)}{label}"
+
+
+async def lasting_leader(store: Store) -> str | None:
+    """Return the name of the leader, or None if there is none, or only a brief one, which answers no commands."""
+    holder = await store.holder(store_schema.LEADER)
+    return None if holder is None or holder.endswith(store_schema.BRIEF) else holder
+
+
 async def led(store: Store, run: str = "") -> bool:
     """Whether any process leads the lab, or waits to do so in a moment. `run`: whether it leads this run, too."""
-    leader = await store.holder(store_schema.LEADER)
+    leader = await lasting_leader(store)
     if leader is None:
         return await store.holder(store_schema.STANDBY) is not None
     found = await store.get(store_schema.summary(run)) if run else None
@@ -47,6 +63,11 @@ class Term(NamedTuple):
     owner: str
     token: str
     released: bool
+
+    @property
+    def awaits_service(self) -> bool:
+        """Whether the latest lasting leader was a service, which is expected to come back."""
+        return self.owner.removesuffix(store_schema.BRIEF).endswith(store_schema.SERVICE)
 
 
 async def last_term(store: Store) -> Term | None:
@@ -67,6 +88,15 @@ class GuardFailed(Exception):
         self.key = key
 
 
+class JournalChanged(LabInUse):
+    """A commit did nothing, because another writer has appended to a journal since this lead has read it."""
+
+    def __init__(self, run: str) -> None:
+        text = f"another writer has changed run {run} in the meantime, so nothing was written"
+        super().__init__(f"{text}; open the lab again, and repeat your last command")
+        self.run = run
+
+
 class LeaderLease:
     """The lease on the lead, for one owner; it outlives a silent one by `ttl` seconds."""
 
@@ -74,6 +104,7 @@ class LeaderLease:
         self._store, self.owner, self._ttl = store, owner, LEASE_SECONDS if ttl is None else ttl
         self._rev = self._number = 0  # of the last mark
         self._turn = asyncio.Lock()
+        self._summary_revs: dict[str, int] = {}  # by key, as this lead has last read or written them
         self.lease: Lease | None = None
 
     async def take(self) -> bool:
@@ -107,6 +138,10 @@ class LeaderLease:
             except StoreUnavailable as error:
                 _log.log(log_level_of(error), "the lease could not be renewed: %s", error)
 
+    def has_read(self, run: str, summary: Value | None) -> None:
+        """Let this lead append to a run's journal. Get the summary first, and then read the journal."""
+        self._summary_revs[store_schema.summary(run)] = 0 if summary is None else summary.rev
+
     async def commit(
         self,
         puts: Mapping[str, bytes | None],
@@ -115,8 +150,8 @@ class LeaderLease:
     ) -> None:
         """Commit once under the lease, and wait for the store if it is unreachable.
 
-        Raises `LabInUse`, the errors of the store, and `GuardFailed` if a key does not have the expected revision. Then
-        nothing was written."""
+        Raises `LabInUse`, `JournalChanged`, the errors of the store, and `GuardFailed` if a key does not have the
+        expected revision. Then nothing was written."""
         away = False
         async with self._turn:
             mark = self._next_mark()
@@ -140,17 +175,24 @@ class LeaderLease:
         guards: Mapping[str, int],
     ) -> bool:
         """Tries one fenced commit, and returns whether it is stored. `mark` identifies it if its answer gets lost."""
-        lease, guarded = self.lease, {store_schema.LED: self._rev, **guards}
+        lease = self.lease
+        summaries = {key: self._summary_revs.get(key, 0) for key, data in puts.items() if _is_summary(key) and data}
+        guarded = {store_schema.LED: self._rev, **summaries, **guards}
         answer = await self._store.commit(guarded, {**puts, store_schema.LED: mark}, append, lease)
         if isinstance(answer, CommitRefused):
             led = await self._store.get(store_schema.LED)
             if led is None or led.data != mark:
                 if answer.kind == "guard" and answer.key in guards:
                     raise GuardFailed(answer.key)
+                if answer.kind == "guard" and answer.key in summaries:
+                    await self._check_not_restored()
+                    raise JournalChanged(answer.key.removeprefix(store_schema.SUMMARIES))
                 await self._insist(lease)  # it did nothing, so it can be done under another lease
                 return False
             answer = led.rev  # done before, and the answer was lost
         self._rev = answer
+        for key in filter(_is_summary, puts):
+            self._summary_revs[key] = 0 if puts[key] is None else answer
         return True
 
     async def _insist(self, lost: Lease | None) -> None:
@@ -203,19 +245,8 @@ class LeaderLease:
         return led is not None and led.data.startswith(f"{self.owner} ".encode())
 
 
-@asynccontextmanager
-async def briefly(store: Store, owner: str) -> AsyncIterator[LeaderLease | None]:
-    """Hold the lead during the block, without a controller. Gives None if another process leads."""
-    lead = LeaderLease(store, owner)
-    if not await lead.take():
-        yield None
-        return
-    keeping = asyncio.create_task(lead.keep())
-    try:
-        yield lead
-    finally:
-        keeping.cancel()
-        await lead.give_back()
+def _is_summary(key: str) -> bool:
+    return key.startswith(store_schema.SUMMARIES)
 
 
 @asynccontextmanager

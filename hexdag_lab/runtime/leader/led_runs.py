@@ -31,6 +31,7 @@ from hexdag_lab.runtime.publish.node_output import Log, kept_log
 
 from .commands import AGAIN, Consumer
 from .inbox import Inbox, InboxItem
+from .leader_lease import LeaderLease
 
 _log = logging.getLogger(__name__)
 
@@ -119,10 +120,11 @@ class RunLoader:
     """Loads runs into `runs`, to continue them or only to show them. `command` sends a command to the controller."""
 
     def __init__(
-        self, store: Store, journal: Journal, shipping: Shipping, runs: LedRuns, consumer: Consumer, desk: AgentRunner,
+        self, store: Store, lead: LeaderLease, shipping: Shipping, runs: LedRuns, consumer: Consumer, desk: AgentRunner,
         inbox: Inbox, command: Callable[[str, Message], Future[Any]],
     ) -> None:  # fmt: skip
-        self._store, self._journal, self._shipping, self._runs = store, journal, shipping, runs
+        self._store, self._lead, self._shipping, self._runs = store, lead, shipping, runs
+        self._journal = Journal(store, shipping.blobs, shipping.key)
         self._consumer, self._desk, self._inbox, self._command = consumer, desk, inbox, command
         #: by run, held while it is loaded, or changed without being loaded
         self.locks = defaultdict[str, asyncio.Lock](asyncio.Lock)
@@ -168,6 +170,7 @@ class RunLoader:
     async def _load(self, run: str, by: str) -> Future[Any] | None:
         """Load a run. The future ends when it is attached."""
         await check_not_being_deleted(self._store, parent_of(run))
+        summary = await self._store.get(store_schema.summary(run))
         state, past = await self._past(run)
         if not state.started:
             raise Refused(f"there is no run {run!r} in this store", rule="unknown-run", fix="see lab.runs()")
@@ -184,6 +187,7 @@ class RunLoader:
             return None  # it has started in the meantime
         link = continued(run, link, state.seq)  # not earlier, because the commits of that start lengthen the chain
         self._runs.states[run], self._runs.links[run] = state, link  # after this, nothing may fail
+        self._lead.has_read(run, summary)
         self._runs.feed(run).show_log(log)
         self._runs.feed(run).begin(state, past)
         if not state.resting:
