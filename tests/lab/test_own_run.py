@@ -110,7 +110,14 @@ def test_a_claim_is_refused_taken_over_and_free_again_after_its_release(connecti
         ("far:1:1:1", False, True),
         ("far:1:1:1" + store_schema.SERVICE, True, False),
     ],
-    ids=["closed", "alive here and late with its lease", "silent on another host", "a service"],
+    ids=[
+        "closed",
+        "brief",
+        "brief after a service",
+        "alive here and late with its lease",
+        "silent on another host",
+        "a service",
+    ],
 )
 def test_a_notebook_replaces_only_a_leader_that_has_left_for_good(connection, owner, closes, replaced):
     taken = []
