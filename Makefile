@@ -125,7 +125,7 @@ test-frameworks: install ## tools under the newest agent frameworks
 	@sh .ci/frameworks
 	.venv-frameworks/bin/python -m pytest --timeout 600 tests/tools/test_frameworks.py tests/worker/test_global_agents.py \
 		tests/tools/test_tool_objects.py tests/worker/test_model_settings.py tests/queues/groups/test_listening_agents.py \
-		tests/tools/test_framework_speakers.py tests/queues/test_colleagues_edits.py
+		tests/tools/test_framework_speakers.py tests/queues/test_colleagues_edits.py tests/tools/test_mcp_errors.py
 	.venv-frameworks/bin/python -m pytest --timeout 600 tests/tools/test_teams.py
 	.venv-teams/bin/python -m pytest --timeout 600 tests/tools/test_teams.py
 	.venv-more-frameworks/bin/python -m pytest --timeout 600 tests/model_calls/test_bedrock.py \
