@@ -25,6 +25,7 @@ from hexdag_lab.core.machine.queues.listing import has_only_count, is_listing
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.run import SETTLED, Failure, NodeState, RunStatus
 from hexdag_lab.core.runs.value import ValueRef
+from hexdag_lab.runtime.artifacts.poll_results import latest_listing
 from hexdag_lab.runtime.artifacts.results import READ_TIMEOUT
 from hexdag_lab.runtime.publish.results_shown import missing_metric
 from hexdag_lab.runtime.publish.run_view import RunView
@@ -50,8 +51,9 @@ def results_of(connection: Connection, view: RunView, *, readable: bool = False)
         if rec.state is not NodeState.SUCCEEDED:
             continue
         if rec.result is not None and is_listing(rec.result):
-            with suppress(HexdagError):  # only the leader that has polled has the source's own result
-                found[name] = connection.client.reader(view.id)(name, rec.fence, rec.result)
+            listing = latest_listing(connection.feed(view.id).state) or rec.result  # a poll may have ended meanwhile
+            with suppress(HexdagError):  # without a stored copy, its cases stand in
+                found[name] = connection.client.reader(view.id)(name, rec.fence, listing)
                 continue
         if readable and has_only_count(rec.result):
             continue

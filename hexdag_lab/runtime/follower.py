@@ -21,6 +21,7 @@ from hexdag_lab.core.machine.events import AnyEvent
 from hexdag_lab.core.machine.messages import DECISIONS, Message
 from hexdag_lab.core.machine.proposals.signatures import Signable
 from hexdag_lab.core.machine.questions.questions import unanswered
+from hexdag_lab.core.machine.queues.listing import is_listing
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.region import Region
 from hexdag_lab.core.runs.value import ValueRef
@@ -28,6 +29,7 @@ from hexdag_lab.core.runs.worker import Worker
 from hexdag_lab.ports import CommitRefused, Store, StoreAway
 
 from .agents.agent_runner import AgentFunctions, AgentRunner, Door
+from .artifacts.poll_results import FOLLOWER_LAG, read_poll
 from .artifacts.results import Tell, kept_by_now
 from .artifacts.shipping import Shipping
 from .journal import store_schema
@@ -231,6 +233,8 @@ class Remote:
         def read(node: str, fence: int, kept: ValueRef) -> Any:
             if kept.where == "pool":
                 kept = self._fetched(run, node, fence)
+            if is_listing(kept):
+                return read_poll(kept, self._shipping, self.feed(run), lag=FOLLOWER_LAG)
             return self._shipping.read(kept, f"the result of {node}")
 
         return read

@@ -13,6 +13,7 @@ from contextlib import contextmanager, suppress
 from contextvars import copy_context
 from dataclasses import replace
 from functools import partial
+from hashlib import sha256
 from numbers import Integral
 from typing import Any, NamedTuple
 
@@ -20,7 +21,7 @@ from hexdag_lab.core.base.errors import HexdagError, SchemaError
 from hexdag_lab.core.dag.node import DIGEST, SOURCE, TEXT_PARAMS
 from hexdag_lab.core.dag.wiring import MANY
 from hexdag_lab.core.machine import messages as ms
-from hexdag_lab.core.machine.queues.listing import INT_LISTING, LISTING, MAX_POLLED, listing_of
+from hexdag_lab.core.machine.queues.listing import INT_LISTING, LISTING, listing_of
 from hexdag_lab.core.runs.attempt import Input, Task
 from hexdag_lab.core.runs.cases import NewCase
 from hexdag_lab.core.runs.run import Bookmark
@@ -32,6 +33,7 @@ from hexdag_lab.serialization import stored, values
 from hexdag_lab.serialization.case_offers import polled_cases
 from hexdag_lab.serialization.content_ids import ContentIds
 from hexdag_lab.serialization.original import Original, UncopiedValue
+from hexdag_lab.serialization.poll_copies import pack_copy
 
 from .agent_node import Given
 from .calls import (
@@ -45,7 +47,7 @@ from .calls import (
     with_positional,
 )
 from .cell.capture import Cell, NoCell
-from .context import UNCHANGED, AttemptSuspended, Note, RunContext, SendMessage, Skip
+from .context import UNCHANGED, AttemptSuspended, CodeBlob, Note, RunContext, SendMessage, Skip
 from .failures import ExplainedFailure, failure_of
 from .files.watch import Watch
 from .maps.attempt import MapAttempt, earlier_outcomes
@@ -180,12 +182,11 @@ def _run_attempt(
                 files = watch.files()
                 cases: tuple[tuple[NewCase, ...], ...] = ()
                 preview = loaded.preview
-                listing = polled = None
+                listing = None
                 if task.is_poll:
                     cases = polled_cases(value, world.keep, task.group, flagged=task.flagged)
-                    listing = _empty_listing(value)
-                    polled = _encoded_for_leader(value)
-                    value = None  # only its cases are stored, or each poll would keep a copy of all tickets
+                    listing = _empty_listing(value, _store_copy(value, scope, world, send))
+                    value = None  # as an ordinary result, it would stay on disk for every poll
                     preview = None if preview is None else False
                 made = _original(value, world)
                 showing = Showing(cell, world.keep)
@@ -215,7 +216,6 @@ def _run_attempt(
             output=showing.output(),
             used_dry_run=scope.attempt.has_used_dry_run,
             cases=cases,
-            polled=polled,
         )
         outcome = _finished(task, made.apart(), succeeded, send, world, listing=listing)
         showing.follow(task.node, send)
@@ -494,19 +494,25 @@ def _original(value: Any, world: WorkerServices) -> Original | UncopiedValue:
     return world.hold(value)
 
 
-def _empty_listing(cases: Mapping[Any, Any]) -> ValueRef:
+def _empty_listing(cases: Mapping[Any, Any], copy: str) -> ValueRef:
     """Return what a poll reports as its result. Only the lab knows the numbers of the cases, and fills them in."""
     has_int_keys = all(isinstance(key, Integral) for key in cases)
-    return listing_of((), codec=INT_LISTING if has_int_keys else LISTING)
+    return listing_of((), codec=INT_LISTING if has_int_keys else LISTING, copy=copy)
 
 
-def _encoded_for_leader(cases: Mapping[Any, Any]) -> ValueRef | None:
-    """Return a poll's result for the leader's memory; None if it is too large, or has a case that cannot be stored."""
+def _store_copy(cases: Mapping[Any, Any], scope: StepScope, world: WorkerServices, send: SendMessage) -> str:
+    """Store a poll's own result, and return the name of its blob; empty if that fails."""
+    task = scope.attempt.task
     try:
-        encoded = values.encode(cases)
-    except SchemaError:
-        return None
-    return encoded if encoded.size <= MAX_POLLED else None
+        blob = pack_copy(task.run, cases)
+        if world.keep is not None:
+            return world.keep(blob)
+    except (HexdagError, OSError) as error:  # new cases must arrive all the same
+        scope.attempt.warn_once(f"the result of {task.node} cannot be stored, so it is rebuilt from its cases: {error}")
+        return ""
+    name = sha256(blob).hexdigest()
+    send(CodeBlob(name, blob))  # the lab stores it before it reads the next report
+    return name
 
 
 def _finished(

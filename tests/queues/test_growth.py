@@ -1,4 +1,4 @@
-"""Polls leave a few bytes of journal, and nothing else."""
+"""Polls leave a few bytes of journal, and one copy of the latest result."""
 
 from __future__ import annotations
 
@@ -68,13 +68,14 @@ def store(tmp_path):
 
 
 @pytest.mark.parametrize("size", [500, 50_000])
-def test_a_poll_stores_nothing_of_its_tickets(store, tmp_path, size):
+def test_polls_store_one_copy_of_their_tickets(store, tmp_path, size):
     with hx.Lab(pool="inline", store=store, owner=ME) as lab:
         desk = open_desk(lab, size)
         poll(desk, 1)
         blobs, seq = blobs_in(tmp_path), desk.seq
         poll(desk, 3)
-        assert blobs_in(tmp_path) == blobs
+        until(lambda: len(blobs_in(tmp_path) - blobs) == 1)
+        polled = desk.result("tickets")
         assert sum(len(dumps(event)) for event in desk.events(seq)) < 3 * 1500
         assert [key for key, case in desk.cases.items() if case.is_flagged] == ["T1"]
         assert desk.view.result_preview("tickets").text == "3 cases"
@@ -82,7 +83,7 @@ def test_a_poll_stores_nothing_of_its_tickets(store, tmp_path, size):
         desk = lab.queue("desk")
         desk.add({"other": {"amount": 0}})
         listed = desk.wait(PATIENCE)["tickets"]
-        assert list(listed.items()) == [(key, desk.cases[key].value) for key in ("T3", "T1", "T2")]
+        assert list(listed.items()) == list(polled.items())
 
 
 @pytest.mark.parametrize("numbers", [[], [0], [7, 8, 9, 20], [5, 4, 3, 0, 1], list(range(3000))])
@@ -112,6 +113,11 @@ def double(amount):
     return 2 * amount
 
 
+def without_copies(monkeypatch):
+    """Polls as release 0.9 has stored them."""
+    monkeypatch.setattr(import_module("hexdag_lab.worker.execute"), "_store_copy", lambda *_: "")
+
+
 def desk_of(lab, listed):
     @hx.node(name="open_tickets")
     def source():
@@ -128,7 +134,8 @@ def test_a_sources_result_has_its_own_keys(store, keys):
 
 
 @pytest.mark.parametrize("listed", [{2: 20, -1: 10}, {"2": 20, "007": 10}])
-def test_the_next_leader_builds_a_sources_result_from_its_cases(store, listed):
+def test_a_listing_without_a_copy_is_rebuilt_from_its_cases(store, listed, monkeypatch):
+    without_copies(monkeypatch)
     with hx.Lab(pool="inline", store=store, owner=ME) as lab:
         desk_of(lab, listed).wait(PATIENCE)
     with hx.Lab(pool="inline", store=store, owner=ME) as lab:
@@ -160,7 +167,7 @@ def test_waiting_for_a_large_queue_reads_no_case_of_its_source(store, monkeypatc
     monkeypatch.setattr("hexdag_lab.core.machine.queues.listing.MAX_LISTING", limit)
     monkeypatch.setattr("hexdag_lab.lab.results.MAX_EAGER", 1)
     monkeypatch.setattr("hexdag_lab.lab.queue.MAX_EAGER", 1)
-    monkeypatch.setattr(import_module("hexdag_lab.worker.execute"), "MAX_POLLED", 0)
+    without_copies(monkeypatch)
     read = []
     monkeypatch.setattr(CaseList, "listed_in", lambda *given: read.append(given))
     with hx.Lab(pool="inline", store=store, owner=ME) as lab:

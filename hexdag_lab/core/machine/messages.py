@@ -625,7 +625,6 @@ class Succeeded(_OfAttempt):
     fingerprint: Fingerprint | None = None
     used_dry_run: bool = False
     cases: tuple[tuple[NewCase, ...], ...] = ()  #: of a queue's source, in batches that fit into a row
-    polled: ValueRef | None = None  #: that source's own result, which the leader keeps in memory and never journals
 
 
 @record

@@ -18,7 +18,8 @@ class ValueRef(NamedTuple):
     mac      HMAC of codec, hash and parts with the lab's key, hexadecimal; a pickle without a valid one is never loaded
     where    "inline", "blob" (stored under its hash) or "pool" (only in workers' memory, not saved yet)
     metrics  of a preview that is a blob: its metrics as JSON, so that the core can read the objective
-    parts    of a value that is stored as several blobs: their names. `sha256` then identifies it, but names no blob
+    parts    of a value that is stored as several blobs: their names. `sha256` then identifies it, but names no blob.
+             Of a poll: see `core.machine.queues.listing`
     fields   of a pickle in a queue, or of a tool: what readers are shown of it, see `serialization.shown_fields`
     """
 

@@ -13,7 +13,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from hexdag_lab.core.base.errors import NotFinished, Refused
-from hexdag_lab.core.machine.messages import ResultKept, Succeeded
+from hexdag_lab.core.machine.messages import ResultKept
 from hexdag_lab.core.machine.queues.listing import is_listing
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.attempt import AttemptId
@@ -21,9 +21,9 @@ from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.ports import Pool, Writing
 from hexdag_lab.runtime.thread import submitted
-from hexdag_lab.serialization import values
 from hexdag_lab.serialization.preview import awaited_for
 
+from .poll_results import StateFeed, read_poll
 from .shipping import Shipping
 
 _log = logging.getLogger(__name__)
@@ -37,14 +37,13 @@ Tell = Callable[[int, int], None]
 
 
 class Results:
-    """Reads results from a pool, or through `shipping` from the store. `state(run)` returns the latest state."""
+    """Reads results from a pool, or through `shipping` from the store. `feed(run)` has the latest state."""
 
     def __init__(
-        self, pool: Pool, shipping: Shipping, loop: asyncio.AbstractEventLoop, state: Callable[[str], RunState]
+        self, pool: Pool, shipping: Shipping, loop: asyncio.AbstractEventLoop, feed: Callable[[str], StateFeed]
     ) -> None:
-        self._pool, self._shipping, self._loop, self._state = pool, shipping, loop, state
+        self._pool, self._shipping, self._loop, self._feed = pool, shipping, loop, feed
         self._ended: Exception | None = None
-        self._polls: dict[str, tuple[int, ValueRef | None]] = {}  # by queue: the fence and result of its latest poll
 
     def reader(self, run: str) -> Callable[[str, int, ValueRef], Any]:
         """A function that reads results of a run. Call it from any thread except that of the event loop."""
@@ -54,25 +53,14 @@ class Results:
                 try:
                     return self._in_pool(run, node, fence)
                 except NotFinished:  # it may have been stored since this state
-                    if (now := kept_by_now(self._state(run), node, fence)) is None:
+                    if (now := kept_by_now(self._feed(run).state, node, fence)) is None:
                         raise
                     kept = now
-            if is_listing(kept) and (polled := self._result_of_poll(run, fence)) is not None:
-                return values.decode(polled, polled.inline or b"")
+            if is_listing(kept):
+                return read_poll(kept, self._shipping, self._feed(run))
             return self._shipping.read(kept, f"the result of {node}")
 
         return read
-
-    def keep_poll(self, run: str, report: Succeeded) -> None:
-        """Hold what a queue's source has returned until its next poll. The store has only the cases."""
-        self._polls[run] = (report.fence, report.polled)
-
-    def forget_poll(self, run: str) -> None:
-        self._polls.pop(run, None)
-
-    def _result_of_poll(self, run: str, fence: int) -> ValueRef | None:
-        latest_fence, polled = self._polls.get(run, (None, None))
-        return polled if latest_fence == fence else None
 
     def _in_pool(self, run: str, node: str, fence: int) -> Any:
         if self._ended is not None:
@@ -86,7 +74,9 @@ class Results:
             kept = await asyncio.to_thread(self._shipping.keep, value)
             return ResultKept(time.time(), node, fence, kept)
         except Exception as error:  # pools and the classes of users may raise anything
-            if (now := kept_by_now(self._state(run), node, fence)) is not None:  # the worker has stored it meanwhile
+            if (
+                now := kept_by_now(self._feed(run).state, node, fence)
+            ) is not None:  # the worker has stored it meanwhile
                 return ResultKept(time.time(), node, fence, now)
             return Refused(f"the result of {node} cannot be stored: {error}", rule="not-kept")
 

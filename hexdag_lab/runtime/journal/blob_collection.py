@@ -1,4 +1,4 @@
-"""Removes blobs that are no longer used. Only a replaced snapshot is deleted elsewhere, by `compaction`.
+"""Removes blobs that are no longer used. Only replaced snapshots and results of polls are deleted elsewhere.
 
 A blob is in use if its name occurs anywhere in the journals and archives of all runs, in drafts, in the histories
 of files, or in waiting commands, unless that journal has given it up since. To be safe, every text that looks like a
@@ -29,7 +29,7 @@ from . import store_schema
 from .command_log import are_answered, read_commands
 from .file_journal import read_index
 from .journal import Journal, drafts_of, rows_of
-from .missing_blobs import dropped_by, rows_of_old_polls
+from .missing_blobs import dropped_by, poll_copy_in, rows_of_old_polls
 from .run_list import all_deletions, listed_runs
 
 GRACE = 24 * 3600.0  #: seconds for which an unused blob stays, by default
@@ -72,7 +72,8 @@ def names_in_journal(rows: Iterable[bytes], released: dict[str, float] | None = 
         last |= dict.fromkeys(names_of([row]), row)
         for name in dropped:
             last.pop(name, None)
-    return set(last)
+    copies = list(filter(None, map(poll_copy_in, rows)))
+    return set(last).difference(copies).union(copies[-1:])
 
 
 def time_of(row: bytes) -> float:

@@ -30,6 +30,7 @@ from hexdag_lab.runtime.stores.common import packed, unpacked
 
 from . import missing_blobs, store_schema
 from .blob_collection import names_in_journal
+from .held_copy import with_poll_copy
 from .journal import Journal, folded
 from .run_list import check_not_being_deleted, listed_runs, no_such_run
 
@@ -94,6 +95,7 @@ async def exported(
     parts = {"journal": packed(rows), "chain": packed(whole.links), "summary": whole.summary}
     if lessons is not None:
         parts["lessons"] = lessons.data
+    blobs = await asyncio.to_thread(with_poll_copy, blobs, rows)
     journals, ids = [whole.rows], await listed_runs(store)
     studies = [id_ for id_ in ids if is_study(id_) and parent_of(id_) == run]
     for id_ in studies:

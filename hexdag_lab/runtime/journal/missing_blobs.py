@@ -19,6 +19,7 @@ from hexdag_lab.core.base.errors import SchemaError, StoreUnavailable
 from hexdag_lab.core.base.serial import loads
 from hexdag_lab.core.base.wording import first_few
 from hexdag_lab.core.machine.events import EvaluationsDropped, NodeSucceeded, PollStarted, ResultsPruned
+from hexdag_lab.core.machine.queues.listing import LISTING, copy_of
 from hexdag_lab.ports import Blobs, Row
 
 FIX = "restore the files from a copy; or run.reload(function) restores code, and run.rerun(node) a result"
@@ -26,6 +27,7 @@ SHOWN = 5  #: blobs that a message names
 _CODE = re.compile(r"([0-9a-f]{64})\.[0-9a-f]{64}")
 _MAY_REFER = re.compile(rb'"blob"|[0-9a-f]\.[0-9a-f]{64}"')
 _VALUE = "a value"
+_LISTING = f'"{LISTING}'.encode()
 _CODE_FIELDS = ("blob", "code", "runs")  # of a node, a custom policy and a seat
 
 
@@ -90,13 +92,29 @@ def rows_of_old_polls(rows: Sequence[bytes]) -> set[int]:
     return old
 
 
+def poll_copy_in(row: bytes) -> str:
+    """Return the blob with the result of the poll that ends in this row; empty for other rows.
+
+    It never counts as missing: a backup may lack it, and the next poll makes up for that."""
+    if b"NodeSucceeded" not in row or _LISTING not in row:
+        return ""
+    try:
+        event = loads(row)
+    except SchemaError:
+        return ""
+    return copy_of(event.result) if isinstance(event, NodeSucceeded) else ""
+
+
 def values_in(row: bytes) -> list[str]:
     """Return the blobs of the values that a row refers to, without those of code."""
     try:
         found = _references(json.loads(row), "") if b'"blob"' in row else ()
-        return [sha256 for sha256, what in found if what.startswith(_VALUE)]
+        names = [sha256 for sha256, what in found if what.startswith(_VALUE)]
     except (ValueError, TypeError, RecursionError):
         return []
+    if copy := poll_copy_in(row):
+        names.append(copy)
+    return names
 
 
 def _is_whole(blobs: Blobs, sha256: str) -> bool:

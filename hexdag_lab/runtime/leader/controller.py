@@ -24,7 +24,6 @@ from hexdag_lab.core.machine.explain.dry_runs import repeat_notices
 from hexdag_lab.core.machine.model_calls.new_samples import sample_notices
 from hexdag_lab.core.machine.queues.closing import running_actions
 from hexdag_lab.core.machine.queues.leases import wanted_workers
-from hexdag_lab.core.machine.queues.listing import is_listing
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.attempt_kind import AttemptKind
 from hexdag_lab.core.runs.files import LabLocation
@@ -125,7 +124,7 @@ class Controller:
         )
         self.desk = AgentRunner(door, self._shipping)
         self._sections = Locks(self._store, self._lead.owner, self.put)
-        self._results = Results(self._pool, self._shipping, self._loop, lambda run: self.feed(run).state)
+        self._results = Results(self._pool, self._shipping, self._loop, self.feed)
         cache = Cache(self._store, self._journal, self._shipping, self._site)
         self._effects = EffectHandlers(
             self._pool, self.desk, self._shipping, cache, self.put, self._site, self._surroundings, self._discard
@@ -389,7 +388,6 @@ class Controller:
                 return deletion
             for id_ in self._runs.delete(run, deletion.refusal()):
                 self._effects.release(id_)
-                self._results.forget_poll(id_)
         await work.clear(run)
         return True
 
@@ -586,8 +584,6 @@ class Controller:
         if isinstance(message, Refused):
             batch.replies.append((item, message))
             return
-        if isinstance(message, ms.Succeeded) and is_listing(message.result):
-            self._results.keep_poll(item.run, message)
         if isinstance(message, ms.CallsReported):
             if self._is_winding_down or _is_of_walker(message):
                 message = self._with_closing(item.run, message)

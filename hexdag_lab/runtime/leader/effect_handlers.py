@@ -30,6 +30,7 @@ from hexdag_lab.core.runs.steps import StepGrant
 from hexdag_lab.ports import ListedBlobs, Pool
 from hexdag_lab.runtime.agents.agent_runner import AgentRunner
 from hexdag_lab.runtime.artifacts.cache import Cache
+from hexdag_lab.runtime.artifacts.poll_results import ReplacedCopies, delete_copies
 from hexdag_lab.runtime.artifacts.shipping import Shipping
 from hexdag_lab.runtime.artifacts.stored_surroundings import RunSurroundings
 from hexdag_lab.runtime.thread import cancelled
@@ -63,11 +64,14 @@ class EffectHandlers:
     ) -> None:
         self._pool, self._desk, self._shipping, self._cache, self._put = pool, desk, shipping, cache, put
         self._site, self._surroundings, self._discard = site, surroundings, discard
+        self._copies = ReplacedCopies()
         self.queues = RunQueues()  #: a slow pool, cache or blob store delays only the run that needs it
 
     def begin(self, run: str, effects: Sequence[ef.Effect], state: RunState, events: Iterable[AnyEvent]) -> None:
         """Start the effects of a step for a run. `state` and `events` show which results the pool can delete."""
         self._surroundings.follow(run, state)
+        if replaced := self._copies.follow(run, state):  # first, because the next poll may write the same bytes again
+            self.queues.add(run, partial(delete_copies, self._shipping.blobs, replaced))
         for effect in effects:
             if isinstance(effect, ef.AskVote):  # agents can vote while the pool is still busy
                 self._desk.ask(run, effect.proposal, effect.agent)
@@ -89,6 +93,7 @@ class EffectHandlers:
     def release(self, run: str) -> None:
         """Let the pool delete all data of a deleted run."""
         self._surroundings.follow(run, RunState())
+        self._copies.forget(run)
         self.queues.add(run, partial(self._end, run, RunState()))
 
     async def _perform(self, run: str, effect: ef.Effect) -> None:

@@ -8,6 +8,7 @@ from functools import cached_property, partial
 from itertools import chain, islice
 from math import nan
 from typing import Any, NamedTuple, get_args
+from warnings import warn
 
 from hexdag_lab.core.base.errors import HexdagError, NotFinished, SchemaError
 from hexdag_lab.core.base.field_types import brief
@@ -17,7 +18,7 @@ from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.machine.explain.stage_progress import case_counts, describe_counts
 from hexdag_lab.core.machine.queues.archive import with_only
 from hexdag_lab.core.machine.queues.groups import case_ahead
-from hexdag_lab.core.machine.queues.listing import INT_LISTING, listed_keys
+from hexdag_lab.core.machine.queues.listing import INT_LISTING, copy_of, listed_keys
 from hexdag_lab.core.machine.queues.table import graph_of, queue_of
 from hexdag_lab.core.machine.queues.troubles import FLAG_ADVICE, describe_unhandled_messages
 from hexdag_lab.core.machine.state import RunState
@@ -437,6 +438,9 @@ class CaseList(Mapping[str, Case]):
         keys = listed_keys(self._queue, listing)
         if keys is None:
             raise NotFinished(f"{self._queue.terms.source} has listed too many cases to keep; read cases[key].value")
+        if copy_of(listing):
+            problem = f"this result of {self._queue.terms.source} is no longer stored, so it is rebuilt from its cases"
+            warn(f"{problem}, whose keys and values may differ. The next poll stores it again", stacklevel=2)
         key_type = int if listing.codec == INT_LISTING else str
         return {key_type(key): self[key].value for key in keys}
 

@@ -686,7 +686,7 @@ class RunView:
             fix = "run.fork() computes it again" if self.state.finished else "run.wait() computes it again"
             raise NotFinished(f"the result of {name} was only in the memory of workers that are gone; {fix}")
         if is_listing(rec.result):
-            with suppress(NotFinished):  # only the leader that has polled has the source's own result
+            with suppress(NotFinished):  # without a stored copy, its cases stand in
                 return self._read(name, rec.fence, rec.result)
             return self.cases.listed_in(rec.result)
         return self._read(name, rec.fence, rec.result)

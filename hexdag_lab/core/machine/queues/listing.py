@@ -1,7 +1,10 @@
-"""The result of a poll, which says only which cases the source has listed. Their values are in the cases' own rows.
+"""The result of a poll in the journal, which says only which cases the source has listed.
 
 It has the count of the cases, and then a gap and a length for each range of their numbers: 7, 8, 9, 20 is
 [4, 7, 3, 10, 1]. So an unchanged source takes a few bytes for each poll, however large its tickets are.
+
+Its `parts` name a blob with a copy of what the source has returned, which lasts until the next poll replaces it.
+Without that copy, as in a store of 0.9, readers rebuild the result from the listed cases.
 """
 
 from __future__ import annotations
@@ -18,17 +21,16 @@ from .state import QueueState
 LISTING = "cases"  #: `ValueRef.codec` of such a result
 INT_LISTING = "cases:int"  #: the same, if the source's keys were all ints, which a reader expects back
 MAX_LISTING = 1000  #: bytes; beyond that, the order is given up, and then all but the count
-MAX_POLLED = 32_000_000  #: bytes of a source's own result that the leader keeps in memory until the next poll
 
 
-def listing_of(numbers: Sequence[int], *, codec: str = LISTING) -> ValueRef:
+def listing_of(numbers: Sequence[int], *, codec: str = LISTING, copy: str = "") -> ValueRef:
     """Return the result of a poll that has listed the cases with these numbers."""
     data = _pack_ranges(numbers)
     if len(data) > MAX_LISTING:
         data = _pack_ranges(sorted(numbers))
     if len(data) > MAX_LISTING:
         data = _pack([len(numbers)])
-    return ValueRef(codec, len(data), sha256(data).hexdigest(), data)
+    return ValueRef(codec, len(data), sha256(data).hexdigest(), data, parts=(copy,) if copy else ())
 
 
 def _pack_ranges(numbers: Sequence[int]) -> bytes:
@@ -45,6 +47,13 @@ def _pack_ranges(numbers: Sequence[int]) -> bytes:
 
 def is_listing(result: ValueRef | None) -> bool:
     return result is not None and result.codec in (LISTING, INT_LISTING)
+
+
+def copy_of(result: ValueRef | None) -> str:
+    """Return the name of the blob with a poll's own result; empty if it has none, or for any other result."""
+    if result is None or not is_listing(result) or not result.parts:
+        return ""
+    return result.parts[0]
 
 
 def has_only_count(result: ValueRef | None) -> bool:

@@ -12,7 +12,7 @@ from hexdag_lab.core.runs.cases import NO_VALUE, NOT_READ, NewCase
 from hexdag_lab.core.runs.run import RunStatus
 
 from .commands import add_cases, refusal_for
-from .listing import is_listing, listing_of
+from .listing import copy_of, is_listing, listing_of
 from .state import QueueState
 from .table import is_source, queue_of
 
@@ -53,7 +53,7 @@ def take_cases(step: Step, m: ms.Succeeded) -> ms.Succeeded:
         return m
     queue = queue_of(step.state)
     numbers = [queue.row(case.key).number for batch in m.cases for case in batch if case.digest != NO_VALUE]
-    return replace(m, result=step.sign(listing_of(numbers, codec=m.result.codec)))
+    return replace(m, result=step.sign(listing_of(numbers, codec=m.result.codec, copy=copy_of(m.result))))
 
 
 def _is_news(queue: QueueState, case: NewCase) -> bool:
