@@ -4,13 +4,18 @@ from __future__ import annotations
 
 import pickle
 from collections.abc import Callable
+from dataclasses import replace
 
 import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.base.titles import MAX_GIVEN_TITLE
 from hexdag_lab.core.machine import messages as ms
-from tests.lab.conftest import fit, load, report
+from hexdag_lab.core.machine.proposals.signatures import voted_on
+from hexdag_lab.lab.tools.storage_admin import audit
+from hexdag_lab.views.model.decision import decision
+from tests.lab.conftest import fit, load, report, until
+from tests.runtime.hook_server import hooks
 
 TITLE = "wrap the fit"
 
@@ -94,3 +99,41 @@ def test_the_core_refuses_a_title_that_a_client_has_not_cleaned(run: hx.Run) -> 
     change = hx.Changeset.on(run.dag).with_results({"fit": None})
     with pytest.raises(hx.Refused, match="one line"):
         run._connection.command(run.id, ms.Propose(0.0, f"{run.id}/p1", change, "dana", title="two\nlines"))
+
+
+def misleading(lab: hx.Lab, run: hx.Run) -> hx.ProposalHandle:
+    lab.add_agent(hx.Agent("scout"))
+    return run.remove("fit", by="scout", title="<b>Fix</b> a [typo](http://127.0.0.1)")
+
+
+def test_a_card_says_in_the_labs_words_what_changes_whatever_its_title(lab: hx.Lab, run: hx.Run) -> None:
+    proposal = misleading(lab, run)
+    card = decision(run.state, run.state.proposals[proposal.id], 0.0, "dana")
+    assert (card["heading"], card["action"], card["changes"]) == (proposal.title, "remove fit", ("- fit",))
+    heading, _, action, *_ = proposal.to_markdown().splitlines()
+    assert action == "**Change:** remove fit"
+    assert "<b>" not in heading
+    assert "[typo](" not in heading
+
+
+@pytest.mark.slow
+def test_a_notice_keeps_the_labs_words(lab: hx.Lab, run: hx.Run, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("HEXDAG_TEST_HOOK", "s3cret")
+    with hooks() as server:
+        notifier = lab.notify(hx.Webhook(server.url, "HEXDAG_TEST_HOOK"))
+        misleading(lab, run)
+        until(lambda: notifier.sent)
+        assert server.told[0]["title"] == "remove fit"
+        assert "typo" not in str(server.told)
+
+
+def test_signatures_cover_the_title(url: str, dag: hx.Dag) -> None:
+    with hx.Lab(pool="inline", store=url, owner="dana") as lab:
+        run = lab.start(dag)
+        run.wait(30)
+        proposal = misleading(lab, run)
+        proposal.vote("dana", "approve")
+        record = run.state.proposals[proposal.id]
+        assert record.proof.claims["title"] == proposal.title
+        assert voted_on(record) != voted_on(replace(record, title="Fix another typo"))
+        assert not audit(url, run.id).findings

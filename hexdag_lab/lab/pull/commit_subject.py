@@ -20,10 +20,10 @@ def subject_of(old: Dag, new: Dag) -> str:
 
 
 def title_of_versions(state: RunState, versions: Sequence[Version]) -> str:
-    """Return the title of a study's proposal, the reason of another single change, or else what has changed."""
+    """Return a study's title or a given one, the reason of another single change, or else what has changed."""
     first, last = versions[0], versions[-1]
     proposal = state.proposals.get(first.proposal or "") if len(versions) == 1 else None
-    if proposal is not None and (proposal.evidence or proposal.fix):
+    if proposal is not None and (proposal.evidence or proposal.fix or 0 < len(proposal.title) <= MAX_TITLE_LENGTH):
         return title_of(state, proposal)
     if proposal is not None and 0 < len(safe_line(first.reason)) <= MAX_TITLE_LENGTH:
         return first.reason

@@ -20,7 +20,7 @@ from hexdag_lab.core.machine.explain.influence import deciders_without_advisers,
 from hexdag_lab.core.machine.explain.needed import as_seen_by, needed_for
 from hexdag_lab.core.machine.explain.outline import CardOutline
 from hexdag_lab.core.machine.explain.standing import MOST_RIVALS
-from hexdag_lab.core.machine.explain.title import title_of
+from hexdag_lab.core.machine.explain.title import change_in_words, title_of
 from hexdag_lab.core.machine.model_calls.expected import calls_text, expected_calls, money_left
 from hexdag_lab.core.machine.proposals.electorate import may_vote
 from hexdag_lab.core.machine.state import RunState
@@ -62,6 +62,7 @@ def decision(
         "run": state.run,
         "run_label": marked(state.run, state.dry_run),
         "heading": heading(state, proposal),
+        "action": wording.clean(change_in_words(state, proposal), 300) if proposal.title else "",
         "by": wording.clean(proposal.byline, 80),
         "at": proposal.at,
         "why": wording.clean(proposal.why, 300) if proposal.terminal else "",
@@ -156,7 +157,7 @@ def barred(state: RunState, viewer: str) -> str:
 
 
 def heading(state: RunState, proposal: Proposal) -> str:
-    """What would be done, with a verb and names: "Add fit_10 … fit_15"."""
+    """The title that its proposer gave, or else what would be done, with a verb and names: "Add fit_10 … fit_15"."""
     return wording.clean(title_of(state, proposal), 120)
 
 

@@ -335,6 +335,7 @@ class CardData(Card):
     run: str
     run_label: str  # it also says if that is a dry run
     heading: str
+    action: str  # what it changes in the lab's words, if the heading is in its proposer's
     by: str
     at: float
     why: str

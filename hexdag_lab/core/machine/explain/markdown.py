@@ -31,7 +31,7 @@ from .case_report import CaseReport, group_line
 from .needed import needed_for
 from .outcome import outcome_notes
 from .outline import CardOutline, CaseLine, case_label
-from .title import title_of
+from .title import change_in_words, title_of
 
 #: An underscore inside a word is no markup, so names stay readable.
 _MARKUP = re.compile(r"[\\`*\[\]|~#$]|(?<![^\W_])_|_(?![^\W_])|^[-+=]")
@@ -68,7 +68,7 @@ def pull_request(
     the state alone cannot tell, and `case` is what has led to a call."""
     outline = CardOutline(state, proposal, viewer or "")
     evidence = outline.evidence
-    above = [f"## {as_text(title_of(state, proposal))}"]
+    above = _heading(state, proposal)
     for alert in (*alerts, *outline.alerts):
         above += _alert(alert)
     above.append(_list(f"**{as_text(case_label(line))}:** {as_text(line['text'])}" for line in case))
@@ -151,6 +151,14 @@ def changed_words(diff: Sequence[str]) -> str:
 def _with_tag(stretch: LineSegment, tag: str) -> str:
     text = escape(_MARKUP.sub(r"\\\g<0>", safe_line(stretch.text)), quote=False)
     return f"<{tag}>{text}</{tag}>" if stretch.is_changed and text else text
+
+
+def _heading(state: RunState, proposal: Proposal) -> list[str]:
+    """A proposer can write any title, so the lab's words follow it."""
+    heading = f"## {as_text(title_of(state, proposal))}"
+    if not proposal.title:
+        return [heading]
+    return [heading, f"**Change:** {as_text(change_in_words(state, proposal))}"]
 
 
 def _alert(alert: Alert) -> Iterator[str]:

@@ -13,7 +13,7 @@ import { Answer, Approve, Buttons, type Deciding, isDecided, Limit, mayAct, mayP
 import { Parameters, ProposeAgain, Reject, useDeciding } from "./deciding.tsx";
 import { Diff } from "./diff.tsx";
 import { Terms } from "./evidence.tsx";
-import { Advice, Changes, Checks, Facts, Lost, Notes } from "./facts.tsx";
+import { Action, Advice, Changes, Checks, Facts, Lost, Notes } from "./facts.tsx";
 import { Objective, outcomeOf, Scores, Since, Vote, Votes, Waits } from "./facts.tsx";
 import { useSeen } from "./hooks.ts";
 import { DecidedCall, ToolCalls } from "./tool_calls.tsx";
@@ -64,6 +64,7 @@ function Whole({ card, acts, deciding, open }: FormProps) {
   return (
     <article ref={frame} {...named(card)}>
       <h3>{card.heading}</h3>
+      <Action card={card} />
       <p class="dim about">
         {card.by} · {ago(card.at)}
         {countdown(card) && [" · ", <b class="warn">{countdown(card)}</b>]}
@@ -113,6 +114,7 @@ function Compact({ card, acts, deciding, open }: FormProps) {
       <div class={leadsOn ? "compact leads-on" : "compact"}>
         <div class="what">
           <h3>{card.heading}</h3>
+          <Action card={card} />
           <p class="dim">
             {card.by}
             {card.reason && `: “${card.reason}”`} · {card.file || card.run_label} <Waits card={card} />
@@ -133,6 +135,7 @@ function Compact({ card, acts, deciding, open }: FormProps) {
           )}
           <Notes texts={card.thread} tone="dim" />
           <Notes texts={card.standing} tone={card.evidence ? "" : "warn"} />
+          {card.action && <Changes lines={card.changes} />}
           {!leadsOn && [<Since card={card} />, <Diff of={card} />]}
         </div>
         <div class="deciding">

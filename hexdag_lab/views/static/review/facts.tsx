@@ -115,6 +115,14 @@ export const Since = ({ card }: Props) =>
   ) : null;
 
 /** Lines such as "+ fit (depth=3)". */
+/** A proposer can write any title, so the lab says below it what the change does. */
+export const Action = ({ card }: Props) =>
+  card.action ? (
+    <p data-part="action">
+      <span class="dim">Change:</span> {card.action}
+    </p>
+  ) : null;
+
 export const Changes = ({ lines }: { lines: readonly string[] }) =>
   lines.length ? (
     <pre class="hx-part changes" tabIndex={0}>

@@ -12,7 +12,8 @@ import { Badge, Doubts, Figure, Link, Said } from "./controls.tsx";
 import { Buttons, isDecided, Limit, mayProposeAgain, Parameters, ProposeAgain, useDeciding } from "./deciding.tsx";
 import { Diff } from "./diff.tsx";
 import { Terms } from "./evidence.tsx";
-import { Advice, Changes, Checks, Facts, Notes, Objective, outcomeOf, Scores, Since, Votes, Waits } from "./facts.tsx";
+import { Action, Advice, Changes, Checks, Facts, Notes, Objective } from "./facts.tsx";
+import { outcomeOf, Scores, Since, Votes, Waits } from "./facts.tsx";
 import { useSeen } from "./hooks.ts";
 import { Host } from "./host.ts";
 import { counted } from "./numbers.ts";
@@ -95,7 +96,7 @@ function Proposal({ card, data, acts, to, graph }: ProposalProps) {
                 </section>
               )}
               <Since card={card} />
-              {card.source?.length === 0 && <Changes lines={card.changes} />}
+              {(card.action || card.source?.length === 0) && <Changes lines={card.changes} />}
               <Diff of={card} />
               <div class="end" ref={end} />
               {card.editable &&
@@ -216,6 +217,7 @@ function Heading({ card, data, to }: Pick<ProposalProps, "card" | "data" | "to">
         )}
         {toDecide && <Link act={toDecide}>All decisions</Link>}
       </div>
+      <Action card={card} />
       <p class="dim">
         <b>{(card.file && authors) || card.by}</b> proposed this {ago(card.at)} for{" "}
         <Link act={to({ page: "Run", run: card.run })}>{card.file || `${card.run_label} v${data.base}`}</Link>
