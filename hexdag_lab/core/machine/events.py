@@ -274,6 +274,18 @@ class RunClosed(Event):
 
 
 @record
+class JournalRepaired(Event):
+    """A person has repaired doubled rows of this journal.
+
+    Attributes:
+        copy: The blob with the damaged journal. Without one, this event only fills the place of a dropped row.
+    """
+
+    by: str
+    copy: str = ""
+
+
+@record
 class ResultsPruned(Event):
     """A person has dropped the large results that only versions before the latest `keep` had.
 
@@ -1053,6 +1065,7 @@ AnyEvent = (
     | ExperimentEnded | ExperimenterFailed | ExperimenterFinished | StudyEnded | ExperimentChosen | ExperimentProposed
     | EvaluationsDropped | ResultsPruned | ControlEnded | ExperimentDiscarded | ExperimenterPaused | StudyExtended
     | CaseJobChanged | CaseTestCharged | CaseTested | CaseTestEnded | CaseTestStarted
+    | JournalRepaired
     | HoldBegan | HoldAnswered | HoldEnded | HoldsPaused | HoldsResumed | TurnBegan | TurnEnded
     | SpendingAllowed | SpendingExpected | SpendingHeld | TrialProgressed | VoterAdded
     | CallReferred | ChangeReferred | RequestReplaced | RulesChanged | VoteHandedOver
@@ -1066,6 +1079,7 @@ AnyEvent = (
 #: internal bookkeeping: agents' hooks are not called for these
 UNHOOKED = (
     CaseJobChanged, CaseTestCharged, CaseTested, OutcomeRecorded, HoldsPaused, HoldsResumed,
+    JournalRepaired,
     ShardChanged, SpendingAllowed, SpendingExpected, SpendingHeld, TrialProgressed, TurnBegan, TurnEnded,
     ActionAdopted, CasesMatched, ItemsReturned, KeysRenamed, MatchClosed, CaseRated, CasesChecked, ChecksSet,
     ActionsInherited, ActionsReleased, NodeParked, NodeUnparked, SlotAwaited, StepEnded, StepReached, StepsDropped,

@@ -516,6 +516,7 @@ _EVOLVERS: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.NodePreviewed: with_preview,
     ev.ResultsLost: _results_lost,
     ev.ResultsPruned: results_pruned,
+    ev.JournalRepaired: lambda state, e: state,
     ev.ResultsSought: results_sought,
     ev.ResultsMissed: results_missed,
     ev.NodeReused: node_reused,

@@ -143,6 +143,8 @@ SENTENCES = [
     (ev.FilesMarked(1, 0.0, FrozenDict({"load": "a.csv changed"})), "load: a.csv changed"),
     (ev.FilesMarked(1, 0.0, FrozenDict({"load": ""})), "load: its files are as they were"),
     (ev.ResultsPruned(1, 0.0, "ada", 3, ("a", "b"), ()), "ada pruned 2 large results of old versions"),
+    (ev.JournalRepaired(1, 0.0, "ada", "c0de"), "ada repaired the journal"),
+    (ev.JournalRepaired(1, 0.0, "ada"), ""),
     (ev.RunClosed(1, 0.0, "ada"), "ada finished the run: nothing changes any more"),
     (ev.SeatTaken(1, 0.0, Seat("dot", Role.OBSERVER)), "dot takes part as observer"),
     (ev.SeatLeft(1, 0.0, "dot", "dana"), "dana withdrew the invitation of dot"),

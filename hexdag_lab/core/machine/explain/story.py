@@ -224,6 +224,8 @@ def _about_run(event: ev.AnyEvent, node: str | None) -> str:  # noqa: C901
             return f"{event.experiment} is proposed as {event.id}"
         case ev.EvaluationsDropped():
             return "the results of the other experiments are deleted"
+        case ev.JournalRepaired():
+            return f"{event.by} repaired the journal" if event.copy else ""
         case ev.ResultsPruned(is_data=True):
             return f"{event.by} pruned the data of the study"
         case ev.ResultsPruned():
