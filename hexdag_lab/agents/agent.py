@@ -217,7 +217,14 @@ class Agent:
         )
 
     def propose_subgraph(
-        self, parent: str, sub: Any, reason: str = "", *, in_reply_to: str = "", title: str = ""
+        self,
+        parent: str,
+        sub: Any,
+        reason: str = "",
+        *,
+        in_reply_to: str = "",
+        title: str = "",
+        name: str | None = None,
     ) -> Any:
         """Propose to add a whole graph to the lab's latest run.
 
@@ -227,12 +234,16 @@ class Agent:
             reason: The reason that voters read.
             in_reply_to: The id of an earlier proposal of this agent that this one replaces.
             title: The heading of its card.
+            name: A prefix for the graph's nodes, as in `Changeset.add_subgraph`.
 
         Returns:
             The `ProposalHandle`.
         """
         return self._lab().propose(
-            lambda dag: Changeset.on(dag).add_subgraph(parent, sub).because(reason, in_reply_to, title=title), reason
+            lambda dag: (
+                Changeset.on(dag).add_subgraph(parent, sub, name=name).because(reason, in_reply_to, title=title)
+            ),
+            reason,
         )
 
     def wait_for_approval(self, proposal: Any, timeout: float | None = None) -> Any:

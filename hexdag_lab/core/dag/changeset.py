@@ -33,6 +33,7 @@ from .dag import Dag
 from .formats.spec_data import spec_from_data, spec_to_data
 from .node import NodeSpec, current, name_of
 from .structure.entry import Edge, Entry
+from .subgraphs import Subgraphs, checked_subgraphs, remaining, with_subgraph
 from .wiring import Wire
 
 MAX_NAMED = 10  #: items in a summary
@@ -127,6 +128,7 @@ class Changeset:
         nodes: The net change of each node, by name.
         edges: The net change of each edge, by (upstream, downstream).
         handling: What happens to each replaced or removed node that is running or finished.
+        subgraphs: The nodes of each named subgraph that it adds, by name.
         reason: The reason given for a proposal that is made from it.
         title: The title of such a proposal.
         in_reply_to: The earlier proposal that such a proposal replaces.
@@ -141,6 +143,7 @@ class Changeset:
     nodes: Mapping[str, NodeChange] = field(default_factory=FrozenDict)
     edges: Mapping[Edge, EdgeChange] = field(default_factory=dict)
     handling: Mapping[str, Handling] = field(default_factory=FrozenDict)
+    subgraphs: Subgraphs = field(default=FrozenDict(), repr=False, kw_only=True)
     reason: str = field(default="", compare=False)  # the reason of a proposal made from it
     in_reply_to: str = field(default="", compare=False)  # the earlier proposal that such a proposal replaces
     target: Dag | None = field(default=None, repr=False)  # the graph after the change; None if it was read from text
@@ -177,14 +180,21 @@ class Changeset:
         """Add a node. The arguments and errors are those of `Dag.add_node`."""
         return self._then(self._target.add_node(node))
 
-    def add_subgraph(self, parent: Any, sub: Dag) -> Changeset:
+    def add_subgraph(self, parent: Any, sub: Dag, *, name: str | None = None) -> Changeset:
         """Add all nodes of another graph, as `Dag.merge_subgraph` does.
 
         Args:
             parent: The node that becomes the upstream of the other graph's roots.
             sub: The other graph.
+            name: A prefix for its nodes: with "asia", `load` becomes `asia_load`. The run keeps them as one subgraph.
+
+        Raises:
+            DuplicateNode: If a node's name is taken, or this change already has a subgraph of that name.
         """
-        return self._then(self._target.merge_subgraph(parent, sub))
+        change = self._then(self._target.merge_subgraph(parent, sub, name=name))
+        if name is None:
+            return change
+        return replace(change, subgraphs=with_subgraph(remaining(self.subgraphs, self._target), name, sub))
 
     def replace_node(
         self, name: Any, node: Any, *, running: Running = "refuse", finished: Finished = "refuse"
@@ -378,7 +388,7 @@ class Changeset:
         return hash(self.digest)
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return partial(Changeset, inputs=self.inputs, title=self.title), (
+        return partial(Changeset, inputs=self.inputs, title=self.title, subgraphs=self.subgraphs), (
             self.base,
             self.nodes,
             self.edges,
@@ -492,7 +502,8 @@ class Changeset:
             base: The graph that this change was made on.
         """
         made = Changeset.between(base, base.apply(self).apply(then))
-        return replace(made, handling=FrozenDict({**self.handling, **then.handling}))
+        subgraphs = self.subgraphs.updated(then.subgraphs)
+        return replace(made, handling=FrozenDict({**self.handling, **then.handling}), subgraphs=subgraphs)
 
 
 _KINDS: Mapping[type[DagError], str] = {UnboundParameter: "unbound", TypeMismatch: "type"}
@@ -541,7 +552,7 @@ def _to_data(changeset: Changeset) -> dict[str, Any]:
         "edges": [[*edge, encode(change.old), encode(change.new)] for edge, change in changeset.edges.items()],
         "handling": encode(FrozenDict(changeset.handling)),
     }
-    optional = {"results": changeset.results, "inputs": changeset.inputs}
+    optional = {"results": changeset.results, "inputs": changeset.inputs, "subgraphs": changeset.subgraphs}
     return data | sources.to_data() | {name: encode(FrozenDict(values)) for name, values in optional.items() if values}
 
 
@@ -553,7 +564,8 @@ def _from_data(data: Mapping[str, Any]) -> Changeset:
     _check_read(nodes, edges, handling)
     results: FrozenDict[Any] = decode(data["results"]) if "results" in data else FrozenDict()
     inputs: FrozenDict[Any] = decode(data["inputs"]) if "inputs" in data else FrozenDict()
-    return Changeset(bytes.fromhex(data["base"]), nodes, edges, handling, results=results, inputs=inputs)
+    change = Changeset(bytes.fromhex(data["base"]), nodes, edges, handling, results=results, inputs=inputs)
+    return replace(change, subgraphs=checked_subgraphs(decode(data["subgraphs"]))) if "subgraphs" in data else change
 
 
 def _check_read(nodes: Mapping[str, Any], edges: Mapping[Edge, EdgeChange], handling: Mapping[str, Any]) -> None:

@@ -29,6 +29,7 @@ from .structure.edit import GraphEdit
 from .structure.entry import Edge, Entry, NodePlace, Specs, downs_of, unbound_params, unknown_node
 from .structure.levels import levels_and_downs, reached
 from .structure.waves import NodeWaves, WaveMoves, moved, waves_of
+from .subgraphs import check_unused, prefixed, subgraph_name
 from .wiring import Wire, check_models, check_wires, rewire, shared, wire
 
 if TYPE_CHECKING:
@@ -359,25 +360,37 @@ class Dag:
         edit.unlink(name_of(up), name_of(down))
         return self._edited(edit)
 
-    def merge_subgraph(self, parent: Any, sub: Dag) -> Dag:
+    def merge_subgraph(self, parent: Any, sub: Dag, *, name: str | None = None) -> Dag:
         """Return the graph with all nodes of another one.
 
         Args:
             parent: The node that becomes the upstream of the other graph's roots.
             sub: The other graph.
+            name: A prefix for its nodes: with "asia", `load` becomes `asia_load`. They keep their wires, and a `**`
+                parameter gets the new names.
 
         Raises:
             DuplicateNode: If both graphs have a node of the same name.
+            InvalidName: If `name` cannot begin the name of a node.
             UnknownNode: If `parent` is missing.
         """
         self.wires(parent)
+        if name is not None:
+            sub = self._as_subgraph(sub, subgraph_name(name), name_of(parent))
         edit = self._edit()
         for wave in sub.waves:
-            for name in wave:
-                entry = sub.entries[name]
+            for node in wave:
+                entry = sub.entries[node]
                 edit.add(entry.spec, entry.wires)
         edit.connect_all([(name_of(parent), root) for wave in sub.waves[:1] for root in wave])
         return self._edited(edit)
+
+    def _as_subgraph(self, sub: Dag, name: str, parent: str) -> Dag:
+        but_parent = self.nodes.keys() - {parent}  # which may fill a parameter of each root
+        entries = (prefixed(entry, name, self if entry.wires else but_parent) for entry in sub.entries.values())
+        renamed = Dag.from_entries(entries)
+        check_unused(name, renamed, self)
+        return renamed
 
     def apply(self, change: Change) -> Dag:
         """Return the graph after a change.
