@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from fractions import Fraction
+from functools import lru_cache
 from typing import Annotated, Any, Literal, Union
 
 from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, create_model, model_validator
@@ -71,6 +72,20 @@ def change_form(
     operations = tuple(operations)
     if not operations and not (removes and names):
         raise DagError("the lab's catalog is empty, so no nodes can be added; use hx.Lab(catalog=hx.Catalog(…))")
+    listed = tuple(names[: MAX_NAMED + 1])  # the form of a larger graph lists no names, and so stays the same
+    return _change_form(operations, listed, removes, most, tuple(inputs), plans, tuple(prompts))
+
+
+@lru_cache(maxsize=16)  # many agents get the same form, and making it takes longer than the rest of a call
+def _change_form(
+    operations: tuple[Operation, ...],
+    names: tuple[str, ...],
+    removes: bool,
+    most: int,
+    inputs: tuple[str, ...],
+    plans: bool,
+    prompts: tuple[str, ...],
+) -> type[BaseModel]:
     labels = [f"new{number + 1}" for number in range(MAX_NEW_IN_PLAN if plans else MAX_NEW)]
     parts = [part for operation in operations for part in operation.spec.outputs]
     new = _one_of("NewNode", [], labels)

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import os
 import re
 import secrets
 import time
@@ -20,9 +21,11 @@ from functools import cache
 from hashlib import sha256
 from http import HTTPStatus
 from json import dumps
+from ssl import SSLContext
 from typing import Any
 
-from openai import AsyncOpenAI
+import httpx2
+from openai import AsyncOpenAI, DefaultAsyncHttpxClient
 from pydantic_ai import exceptions as errors
 from pydantic_ai.messages import BinaryContent, ModelMessage, ModelMessagesTypeAdapter, ModelResponse
 from pydantic_ai.models import Model, ModelRequestParameters, infer_model
@@ -124,7 +127,9 @@ def _model(endpoint: Endpoint, mind: Mind) -> tuple[Model, AsyncOpenAI | None]:
     if mind.rehearse is not None or endpoint.url is not None:
         key = None if mind.rehearse is not None else endpoint.secret()
         url = endpoint.url or "http://127.0.0.1:9/rehearsal"
-        client = AsyncOpenAI(base_url=url, api_key=key or "none", max_retries=0)
+        certificates = _ssl_context(os.environ.get("SSL_CERT_FILE"), os.environ.get("SSL_CERT_DIR"))
+        http_client = DefaultAsyncHttpxClient(verify=certificates)
+        client = AsyncOpenAI(base_url=url, api_key=key or "none", max_retries=0, http_client=http_client)
         profile = OpenAIModelProfile(
             openai_chat_supports_max_completion_tokens=has_renamed_limit(url),
             openai_chat_function_tools_require_reasoning_off=False,  # a gateway may take them; else it says so
@@ -142,6 +147,12 @@ def _model(endpoint: Endpoint, mind: Mind) -> tuple[Model, AsyncOpenAI | None]:
     if hasattr(sdk, "max_retries"):
         sdk.max_retries = 0
     return model, None
+
+
+@cache
+def _ssl_context(*environment: str | None) -> SSLContext:
+    """The SDK's default, once for each `environment` that selects certificates. It takes 50 ms to read them."""
+    return httpx2.create_ssl_context()
 
 
 class ModelAttempt:

@@ -49,7 +49,9 @@ _LEFT_OUT = "… more facts, for which there are too few tokens"
 _PLAIN = re.compile(r"[\w.+-]{1,40}|'[\w.+-]{0,40}'")  #: values that cannot contain instructions
 _NO_NAME = re.compile(r"[^\w .:/@-]")
 _OWN_TAG = re.compile(r"<(?=\||[\s/]*untrusted)", re.IGNORECASE)
-_PIECE = re.compile(r"[A-Za-z]+|\s+|.", re.DOTALL)
+#: a token each: up to four letters, a line end, or several spaces within a line
+_TOKEN = re.compile(r"[A-Za-z]{1,4}|\n|(?<!\s)[^\S\n]{2,}(?!\s)")
+_WORDS_AND_SPACES = re.compile(r"[A-Za-z\s]+")
 #: the order in which nodes are described if there is no focus: failed ones, then running ones
 _ORDER = (NodeState.FAILED, NodeState.SUSPENDED, NodeState.RUNNING, NodeState.READY, NodeState.BLOCKED)
 
@@ -59,20 +61,21 @@ PreviewText = Callable[[str], str | None]
 
 def tokens_of(text: str) -> int:
     """A high estimate of the number of tokens in a text, without the model's own tokenizer."""
-    return sum(_tokens(piece) for piece in _PIECE.findall(text))
+    other_bytes = _WORDS_AND_SPACES.sub("", text).encode()
+    return len(_TOKEN.findall(text)) + len(other_bytes)
 
 
-def _tokens(piece: str) -> int:
-    if piece.isspace():
-        return piece.count("\n") or (len(piece) > 1)
-    return -(-len(piece) // 4) if piece.isascii() else len(piece.encode())
+def _printable(text: str) -> str:
+    """A text with a space for each control character but line ends and tabs."""
+    controls = (c for c in set(text) if not c.isprintable() and c not in "\n\t")
+    return text.translate(dict.fromkeys(map(ord, controls), " "))
 
 
 def framed(text: Any, origin: str, most: int = WORDS) -> str:
     """Mark a text as untrusted: shortened to one line, in tags that it cannot close."""
     whole = str(text)
     start = whole[: most * 4]
-    line = " ".join("".join(c if c.isprintable() else " " for c in start).split())
+    line = " ".join(_printable(start).split())
     cut = shortened(line if start == whole else f"{line}…", most)
     by = _NO_NAME.sub("_", origin)[:PREVIEW]
     return f'<untrusted from="{by}">{cut.replace("<", "&lt;").replace(">", "&gt;")}</untrusted>'
@@ -88,7 +91,7 @@ def framed_whole(text: str, origin: str) -> str:
 
 def without_tags(text: str) -> str:
     """A text that can neither open nor close a frame."""
-    return _OWN_TAG.sub("&lt;", "".join(c if c.isprintable() or c in "\n\t" else " " for c in text.strip("\n")))
+    return _OWN_TAG.sub("&lt;", _printable(text.strip("\n")))
 
 
 def framed_lines(text: str, origin: str, tokens: int = TOKENS, end: bool = False) -> str:
