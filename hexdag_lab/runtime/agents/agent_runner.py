@@ -25,6 +25,7 @@ from hexdag_lab.blobs import WriteGate
 from hexdag_lab.core.base.errors import HexdagError, InvalidAnswer, Refused, StoreUnavailable
 from hexdag_lab.core.base.field_types import builtin, checked, checked_as, encodable
 from hexdag_lab.core.base.limits import MOST_REASON, long_reason
+from hexdag_lab.core.base.titles import as_title
 from hexdag_lab.core.base.wording import shortened
 from hexdag_lab.core.dag.catalog import Catalog
 from hexdag_lab.core.dag.changeset import Changeset
@@ -422,7 +423,8 @@ class AgentRunner:
                 pending.clear()
                 continue
             seen, before = _Seen(), self._door.view(run).state.hooks.get(agent, 0)
-            for _ in range(len(pending)):
+            last = pending[-1].seq
+            while pending:
                 event = pending.popleft()
                 if event.seq <= before:  # another desk has shown it, before it went
                     continue
@@ -432,10 +434,11 @@ class AgentRunner:
                 if self._needs_call(run, agent, own, event):
                     seen = seen.then(await self._show_news(run, agent, own, event))
                 seen = seen._replace(upto=event.seq)
-                if seen.broke:  # the next ones wait until this is recorded: it may be the last that it is shown
+                if not pending or not self._needs_call(run, agent, own, pending[0]):
+                    continue
+                if seen.broke or event.seq >= last:  # a failure is recorded first: it may be the last call
                     break
-                is_holding = any(hold.agent == agent for hold in self._door.view(run).state.holds)
-                if is_holding and pending and self._needs_call(run, agent, own, pending[0]):
+                if any(hold.agent == agent for hold in self._door.view(run).state.holds):
                     break  # nodes wait for this answer, and the agent's time for the next event begins with it
             if seen.upto:
                 self._door.put(run, seen.message(agent))
@@ -470,8 +473,7 @@ class AgentRunner:
             if seen.failure or calls == len(pile) or not watcher.is_full(answer, agent, state):
                 break
             self._places.restart_holds(run, agent)
-        if not seen.failure:  # else the next event is another chance
-            _mark_answered(pending, pile)
+        _mark_answered(pending, pile)
         return seen
 
     async def _show_past(self, run: str, agent: str, own: AgentFunctions, upto: int) -> _Seen:
@@ -556,10 +558,8 @@ class AgentRunner:
         changeset = await asyncio.to_thread(self._shipping.changeset, answer)
         replaces = answer.in_reply_to or ""
         id_, reason = _proposal_id(run, agent, seq), encodable(checked_as(str, answer.reason or "", "the reason"))
-        message = checked(
-            ms.Propose(time.time(), id_, changeset, agent, reason, in_reply_to=replaces, cause=cause, turn=turn)
-        )
-        message = replace(message, answers=answers)
+        message = ms.Propose(time.time(), id_, changeset, agent, reason, in_reply_to=replaces, cause=cause, turn=turn)
+        message = checked(replace(message, title=as_title(answer.title), answers=answers))
         said = await _once_there(lambda: asyncio.wrap_future(self._door.command(run, message)))
         if not isinstance(said, Refused) or said.rule == "id-taken":  # it was sent before, perhaps with another change
             return ""

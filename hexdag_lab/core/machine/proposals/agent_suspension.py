@@ -28,7 +28,7 @@ def hooks_returned(step: Step, m: ms.HooksReturned) -> None:
         return
     step.emit(ev.HooksSeen, agent=m.agent, upto=m.upto, failure=m.failure, broke=m.broke, overlaps=m.overlaps)
     for hold in step.state.holds if m.timed_out else ():  # the call's timeout may come before the hold's own
-        if (hold.agent, hold.event) == (m.agent, m.upto) and not hold.proposals:
+        if hold.agent == m.agent and hold.event <= m.upto and not hold.proposals:
             run_out(step, hold)
     suspend(step, m.agent, m.failure)
 
