@@ -98,8 +98,7 @@ def warn_of_flagged_repeat(scope: StepScope, name: str, digest: str) -> None:
     if digest in scope.root.flagged_calls:
         scope.attempt.warn_once(
             f"{name} is called again with the same arguments after its MCP server has reported an error, although "
-            "the first call may have acted. Check for a duplicate. Mark the tool with approve=True to be asked "
-            "first, or with idempotent=True if a repeat is harmless"
+            "the first call may have acted. Check for a duplicate, or pass idempotent=True if a repeat is harmless"
         )
 
 

@@ -132,8 +132,7 @@ class Invocation:
             grant = await self._grant_for(handle)
             if grant.kind == "run":
                 runs += 1
-                if not grant.is_approved:
-                    warn_of_flagged_repeat(self._scope, self._name, self._identity.digest)
+                warn_of_flagged_repeat(self._scope, self._name, self._identity.digest)
                 ending, outcome = await self._run_once(calls, handle, grant, is_first_run=runs == 1)
                 self._note_flag(outcome)
                 if outcome.state != "unknown":

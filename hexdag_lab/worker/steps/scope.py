@@ -292,7 +292,7 @@ class StepScope:
         if self.attempt.signal is not None:  # the lab has ended the wait, and keeps the request open
             return
         problem = f"{self._label} has stopped waiting for the decision on {intent.name}, so that call was withdrawn"
-        fix = "If a timeout in its code or its framework has run out, turn that off; @hx.node(timeout=…) omits waits"
+        fix = "If your code or framework has a timeout, turn it off. To limit only the work, use @hx.node(timeout=…)"
         self._warn(f"{problem}. {fix}", topic=f"gave up on {intent.name}")
 
     @property
