@@ -172,8 +172,10 @@ def test_pydantic_ai_raises_for_the_flag_and_is_asked_about_too(lab, book, tool,
         from pydantic_ai.providers.openai import OpenAIProvider
 
         server = MCPToolset(StdioTransport(sys.executable, [BANK], keep_alive=False), init_timeout=60, max_retries=0)
-        model = OpenAIChatModel("gpt-4o", provider=OpenAIProvider(base_url=url, api_key="invented"))
-        return (await Agent(model, toolsets=[hx.tool(server)]).run("Refund it.")).output
+        provider = OpenAIProvider(base_url=url, api_key="invented")
+        async with provider.client:
+            agent = Agent(OpenAIChatModel("gpt-4o", provider=provider), toolsets=[hx.tool(server)])
+            return (await agent.run("Refund it.")).output
 
     def answer(_):
         return "Done." if len(lines(book)) == 2 else ToolCall(tool, {"book": str(book)})
