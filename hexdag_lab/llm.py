@@ -66,7 +66,7 @@ from .agents.prompt_context import (
     unread_text,
 )
 from .agents.proposals_text import latest, open_changes_text, own_proposals_text
-from .agents.recordings import REVISION, NotRecorded
+from .agents.recordings import MOVED_ON, REVISION, NotRecorded
 from .agents.review_text import messages_text, own_proposal_text, words_of
 from .agents.run_inputs import RunInput, describe_inputs, inputs_text
 from .agents.signatures import operation_text
@@ -142,7 +142,8 @@ HOW_TO_ADD = """How to write steps:
   and its type must fit. "params" are literal values, never names. Each parameter without a default needs one of the
   two. A parameter written **name takes a list of nodes. "after" lists further nodes to wait for."""
 HOW_TO_EDIT = """
-- add_edge hands a result to an existing node that has a **parameter, or just one unfilled parameter."""
+- add_edge hands a result to an existing node that has a **parameter, or just one unfilled parameter. If that node
+  has finished, it runs again, and so do all below it."""
 HOW_TO_REPLAN = """
 - set_param gives a parameter of an existing node a literal value, and set_input gives it another source. That node and
   all below it then run again by themselves. rerun runs a failed or finished node again unchanged, and all below it.
@@ -189,6 +190,7 @@ class LLMAgent(Agent):
             it, and it sees short values of the run's inputs. "research" also stands for a planned `research_1`.
             One call covers all results that have come by then, except with `record` or `rehearse`.
         holds: Whether the nodes below an event's node wait until it has answered, and its proposal is decided.
+            For a planner without `proposes` or `watches`, whether a given graph waits for its first plan.
         reads: The nodes whose results it gets whole when it proposes or votes, such as `{"research", "fit_*"}`. Of
             other results it sees 60 characters at most. A node with `preview=False` is refused. When it votes on
             a call of a tool, it gets no results, but the conversation, if the calling node is among these.
@@ -296,6 +298,8 @@ class LLMAgent(Agent):
 
     def _events_to_hold(self) -> bool | Iterable[str]:
         """For `holds=True`, the events about nodes after which the model is asked."""
+        if self.on_event is None and self.plans and self.holds is True:  # the graph waits for its first plan
+            return True
         if self.on_event is not None and not (self.holds is True and isinstance(self.on_event, Proposes)):
             return self.holds
         asked_after = self.on_event.at if isinstance(self.on_event, Proposes) else ()
@@ -355,7 +359,8 @@ class LLMAgent(Agent):
         by = context.run.state.owner
         line = f"What you are asked for: {words}"
         occasion = _Occasion(SUGGEST, "request", by, words, line, focus)
-        return await _drafted(self.mind, context, occasion, self.may == "edit")
+        change = await _drafted(self.mind, context, occasion, self.may == "edit")
+        return change.with_intent(is_requested=True)
 
 
 def _matching(patterns: Sequence[str], dag: Dag) -> list[str]:
@@ -684,6 +689,10 @@ def _task(turn: AgentTurn, state: RunState) -> tuple[str, str]:
     match turn.occasion:
         case "plan":
             return "a plan", "Your task: propose all the nodes that the goal still needs."
+        case "revision" if turn.text:
+            cause = framed(masked_text(turn.text), "the lab", len(turn.text))
+            task = "Your task: revise it for the graph as it is now. If it is no longer needed, answer with no steps."
+            return MOVED_ON, f"The run has moved on: {cause}\n{task}"
         case "revision":
             return REVISION, "Your task: revise your proposal. If you cannot, answer with no steps and say why."
         case "repair":

@@ -24,7 +24,7 @@ from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import Node, NodeSpec
 from hexdag_lab.core.machine.execution.holds import is_about_nodes
-from hexdag_lab.core.votes.agent import Caps, Role, RoleName, event_patterns, key_of, weight_of
+from hexdag_lab.core.votes.agent import FIRST_PLAN, Caps, Role, RoleName, event_patterns, key_of, weight_of
 
 ENDS_OF_NODES = ("NodeSucceeded", "NodeReused", "NodeFailed", "NodeSkipped")  #: the events of `holds=True`
 
@@ -68,9 +68,11 @@ class Agent:
         experiment: `experiment(study)` returns the arguments of `Study.submit` as a dict, or None. In a study that
             names the agent, it is called whenever a worker is free; after None, when the next experiment has ended.
         holds: Whether the nodes below a node that has ended wait until `on_event` has returned, and its proposal is
-            decided. It can also name the events: `{"NodeSucceeded:research"}`.
+            decided. It can also name the events: `{"NodeSucceeded:research"}`. For a planner without `on_event`,
+            whether a given graph waits until its first plan is decided, or none comes.
         reply: `reply(turn, context)` returns a `Changeset` to propose, an answer in words, or None. It gets an
-            `AgentTurn` for each message of `Run.tell`, and up to three times when voters ask it for changes.
+            `AgentTurn` for each message of `Run.tell`, and up to three times when voters ask it for changes, or its
+            proposal no longer fits the run.
         plans: Whether `reply` is also asked at the start of a run, and after a node has failed for good.
         reads: The stages of a queue whose conversations it gets in `context.bad_cases`, as names or patterns.
 
@@ -153,7 +155,7 @@ class Agent:
                 if not (isinstance(each, str) and is_about_nodes(each)):
                     example = 'True, or events about nodes such as {"NodeSucceeded:research"}'
                     raise ValueError(f"{self.id}: holds must be {example}, not {each!r}")
-        if self.holds and self.on_event is None:
+        if self.holds and self.on_event is None and not (self.holds is True and self.plans):
             raise ValueError(
                 f"{self.id}: holds needs on_event, whose answer the nodes wait for; add it, or leave holds out"
             )
@@ -163,6 +165,8 @@ class Agent:
         """The events after which it holds nodes, as patterns.
 
         :meta private:"""
+        if self.holds is True and self.on_event is None:
+            return (FIRST_PLAN,)
         if isinstance(self.holds, bool):
             return event_patterns(ENDS_OF_NODES if self.holds else ())
         return event_patterns(self.holds)

@@ -68,7 +68,8 @@ def change_of(
         draft.take(number)
     if draft.errors:
         return [error for _, error in sorted(draft.errors.items()) if error]
-    change = draft.change.because(answer.reason)
+    names = FrozenDict({name: name for name in draft.names.values()})
+    change = draft.change.because(answer.reason).with_intent(generated=names, reruns_targets=True)
     if replans is None:
         return change
     edited = [name for name in change.touches if name in dag and name not in change.removed]
@@ -81,7 +82,9 @@ def change_of(
 
 
 def new_names(answer: Any, dag: Dag, inputs: Iterable[str] = ()) -> dict[str, str]:
-    """new1 -> the name of the new node: that of its operation with the first free number."""
+    """new1 -> the name of the new node: that of its operation with the first free number.
+
+    If the graph or another proposal has that name when the change is proposed, the run chooses another."""
     found: dict[str, str] = {}
     for step in answer.steps:
         if step.do.startswith(ADD) and step.name not in found:
@@ -105,7 +108,7 @@ class _Draft:
         self._operations = {operation.name: operation for operation in operations}
         self._by_key = {operation.listed.key: operation for operation in self._operations.values()}
         self._inputs = inputs
-        self._names = new_names(answer, dag, inputs)
+        self.names = new_names(answer, dag, inputs)
         self._added_by = {step.name: n for n, step in enumerate(self._steps) if step.do.startswith(ADD)}
         self._taken = set[int]()
         self.change = Changeset.on(dag)
@@ -158,12 +161,12 @@ class _Draft:
                 self._add(step)
 
     def _named(self, name: str) -> str:
-        return self._names.get(name, name)
+        return self.names.get(name, name)
 
     def _add(self, step: Any) -> None:
-        operation, name = self._operations[step.do.removeprefix(ADD)], self._names[step.name]
+        operation, name = self._operations[step.do.removeprefix(ADD)], self.names[step.name]
         if name in self.change.added:
-            free = next(label for n in count(1) if (label := f"new{n}") not in self._names)
+            free = next(label for n in count(1) if (label := f"new{n}") not in self.names)
             raise DagError(f"{step.name} is already used for another new node; use {free}")
         named = _sources(step)
         after = [self._named(up) for up in (*step.after, *named.pop(operation.spec.code.collector or "", ()))]

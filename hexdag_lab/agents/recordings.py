@@ -20,6 +20,8 @@ from hexdag_lab.support.text_files import read_text
 
 _SECONDS = re.compile(r"-?\d+(?:\.\d+)? s\b")
 REVISION = "a revision is asked for"  #: stands for the event in the question that follows a request for changes
+MOVED_ON = "its proposal no longer fits"  #: the same after a conflict, or a rejection since the vote
+_ADDED_NODE = re.compile(r"^\+ ([\w-]+_[1-9]\d*): ", re.MULTILINE)
 _REQUEST_EVENT = re.compile(r"^(\S+ rejected\b|.+ on \S+: request changes).*(?=\n.*<untrusted )", re.MULTILINE)
 _FORM = re.compile(r"^form [0-9a-f]{64}$", re.MULTILINE)
 _FEEDBACK = re.compile(
@@ -58,7 +60,7 @@ class Tape:
 
         Raises `NotRecorded`, and `SchemaError` if the tape is damaged or missing."""
         rows = self._rows()
-        for key in (same, _in_any_release):
+        for key in (same, _in_any_release, _in_any_order):
             asked = key(question)
             if found := [answer for recorded, answer in rows if key(recorded) == asked]:
                 break
@@ -116,6 +118,16 @@ def _in_any_release(question: str) -> str:
         question = _FEEDBACK.sub("", _FORM.sub("", question))
         question = _REQUEST_EVENT.sub(REVISION, question)
     return _REWORDED.sub("#", _OBJECTIONS.sub("", same(question)))
+
+
+def _in_any_order(question: str) -> str:
+    """A question without the numbers of the nodes that a proposal adds, which depend on the agent that came first."""
+    numbered = set(_ADDED_NODE.findall(question))
+
+    def without_number(word: re.Match[str]) -> str:
+        return word[0].rpartition("_")[0] if word[0] in numbered else word[0]
+
+    return re.sub(r"[\w-]+", without_number, _in_any_release(question))
 
 
 def _difference(one: str, other: str) -> tuple[str, str]:

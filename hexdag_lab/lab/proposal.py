@@ -25,6 +25,7 @@ from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.case_tests.results import test_of
 from hexdag_lab.core.machine.explain.markdown import pull_request
 from hexdag_lab.core.machine.explain.needed import needed_for
+from hexdag_lab.core.machine.proposals.edits import may_edit
 from hexdag_lab.core.machine.proposals.other_results import reverted, set_in_name_of, with_late_reruns
 from hexdag_lab.core.machine.proposals.renewal import renewal_id
 from hexdag_lab.core.machine.proposals.tool_voters import visible_to
@@ -97,6 +98,7 @@ class ProposalOptions(TypedDict, total=False):
     notebook: str
     fix: FixSummary | None
     back_to: int
+    edits: str
 
 
 class ProposalHandle(ProposalView):
@@ -386,6 +388,9 @@ class ProposalHandle(ProposalView):
         try:
             answer = self._command(message)
         except AlreadyDecided as late:
+            # A program that votes on all its proposals in turn cannot know that an earlier vote has ended this one.
+            if self._proposal.was_overtaken:
+                return Voted(safe_line(f"the vote does not count, because {self._id} is {self.state}: {self.why}"))
             view = RunView(self.run_state, self._connection.client.reader(self._run_id))
             raise with_edits(late, view, self._id, message.by) from None
         evidence = self._proposal.evidence
@@ -546,8 +551,7 @@ class ProposalHandle(ProposalView):
             raise Refused(f"{self._id} was applied", rule="applied", fix="run.rerun(node) runs a node again")
         who = name_of(by or self._connection.owner)
         change = set_in_name_of(old.changeset, who)
-        if all(check.ok for check in old.checks):
-            change = with_late_reruns(self.run_state, change)
+        change = with_late_reruns(self.run_state, change.with_intent(reruns_targets=False))
         return submit(
             self._connection,
             self._run_id,
@@ -560,6 +564,24 @@ class ProposalHandle(ProposalView):
             priority=old.priority,
             apply_from=old.apply_from,
             notebook=old.follows if who == old.by else "",
+        )
+
+    def propose_edit(self, change: Changeset, by: str, reason: str) -> ProposalHandle:
+        """Propose `change` in place of this proposal, which is suspended until that is decided.
+
+        :meta private:"""
+        old = self._proposal
+        is_own = by == old.by and not old.terminal
+        return submit(
+            self._connection,
+            self._run_id,
+            self._connection.shipping.changeset(change),
+            by=by,
+            reason=reason,
+            priority=old.priority,
+            apply_from=old.apply_from,
+            in_reply_to=old.id if is_own else "",
+            edits=old.id if not is_own and may_edit(self._state, old, by) else "",
         )
 
     def propose_revert(self, by: Agent | str | None = None, reason: str = "", *, title: str = "") -> ProposalHandle:
@@ -606,7 +628,11 @@ class ProposalHandle(ProposalView):
             NotAllowed: If `by` may not withdraw it.
             AlreadyDecided: If it is decided.
         """
-        self._command(ms.Withdraw(time.time(), self._id, name_of(by or self.by), reason))
+        try:
+            self._command(ms.Withdraw(time.time(), self._id, name_of(by or self.by), reason))
+        except AlreadyDecided:
+            if not self._proposal.was_overtaken:
+                raise
 
     def wait(self, timeout: float | None = None) -> ProposalState:
         """Wait until the proposal is decided. `await p` does the same.

@@ -20,7 +20,7 @@ from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.execution.lost_results import lost
 from hexdag_lab.core.machine.execution.pruning import is_pruned
 from hexdag_lab.core.machine.explain.outdated import why_outdated
-from hexdag_lab.core.machine.explain.turns import failed_agents, lapsed_holds, why_no_plan
+from hexdag_lab.core.machine.explain.turns import failed_agents, lapsed_holds, lost_work, why_no_plan
 from hexdag_lab.core.machine.queues.listing import has_only_count, is_listing
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.run import SETTLED, Failure, NodeState, RunStatus
@@ -107,7 +107,7 @@ def has_all_results(state: RunState) -> bool:
 
 def outcome(connection: Connection, view: RunView) -> dict[str, Any]:
     """Return the results of a run that has no work. Raises `RunFailed`, with the results that can be read."""
-    for failure in (*failed_agents(view.state).values(), *lapsed_holds(view.state)):
+    for failure in (*lost_work(view.state), *failed_agents(view.state).values(), *lapsed_holds(view.state)):
         warn_user(f"run {view.id}: {failure}", UserWarning)
     if view.status is RunStatus.SUCCEEDED or has_all_results(view.state):
         for name in view.state.cleanups:

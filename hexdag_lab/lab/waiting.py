@@ -245,6 +245,8 @@ def _waits_its_turn(state: RunState, name: str) -> bool:
 
 def needed(state: RunState, proposal: Proposal) -> str:
     """The people that a proposal waits for; empty if it also waits for others, such as an agent."""
+    if open_edits := [id_ for id_ in proposal.edited_by if id_ in state.open]:
+        return needed(state, state.proposals[open_edits[0]])
     if proposal.state is not ProposalState.OPEN or missing_votes(proposal):
         return ""
     needs = proposal.tally(state.policy_for(proposal), state.at).needs
@@ -265,5 +267,6 @@ def undecided(state: RunState, proposal: Proposal, now: float) -> bool:
     """Whether a proposal is open to votes, and no deadline has passed since that decides it."""
     return (
         proposal.state is ProposalState.OPEN
+        and not state.is_suspended(proposal)
         and proposal.tally(state.policy_for(proposal), now).opinion.verdict is Verdict.PENDING
     )

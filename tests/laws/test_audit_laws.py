@@ -73,7 +73,7 @@ def test_the_journal_of_a_whole_world_has_no_findings(seed: int) -> None:
     report = audit(seed, written, [row for commit in written for row in commit])
     assert (report.findings, report.notes) == ((), ())
     state = outcome(seed).state
-    assert len(report.outcomes) == len(state.proposals) + len(state.questions)
+    assert report.outcomes.keys() == {*state.proposals, *state.questions}
 
 
 @examples(40)

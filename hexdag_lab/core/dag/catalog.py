@@ -205,6 +205,21 @@ class Catalog(Mapping[str, NodeSpec]):
         """The part of each operation that a run stores."""
         return FrozenDict({name: self._operations[name].listed for name in self})
 
+    def takes(self, operation: str, spec: NodeSpec) -> bool:
+        """Return whether the catalog has an operation, and that accepts the parameters of a node together.
+
+        :meta private:"""
+        if operation not in self._operations:
+            return False
+        model = self._operations[operation].params
+        if model is None:  # it has no rule that relates two parameters
+            return True
+        try:
+            model.model_validate({name: value for name, value in spec.params.items() if name in model.model_fields})
+        except Exception:  # a validator is the user's code, and runs in the controller
+            return False
+        return True
+
     def relevant(self, text: str, most: int = MAX_SHOWN) -> tuple[Operation, ...]:
         """Return the operations that match a text best, sorted by name.
 

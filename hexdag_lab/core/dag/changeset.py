@@ -6,7 +6,8 @@ whole, because two changes that are valid alone can close a cycle together. A co
 
 Two edits of the same graph both apply, with the same result in either order, except for these:
 
-    the same node added by both, or replaced by both   equal: nothing left to do; else both-added, both-changed
+    the same node added by both                        equal, with equal edges: nothing left to do; else both-added
+    the same node replaced by both                     equal: nothing left to do; else both-changed
     a node removed by one and replaced by the other    remove-vs-change
     a node removed, and an edge added to or from it    dangling
     two edges that together close a cycle              cycle
@@ -31,6 +32,7 @@ from .code.source.text_nodes import source_diff
 from .conflict import Conflict
 from .dag import Dag
 from .formats.spec_data import spec_from_data, spec_to_data
+from .intent import NO_INTENT, Intent, checked_intent
 from .node import NodeSpec, current, name_of
 from .structure.entry import Edge, Entry
 from .subgraphs import Subgraphs, checked_subgraphs, remaining, with_subgraph
@@ -151,6 +153,7 @@ class Changeset:
     # of the run: name -> `ValueRef`, or None
     inputs: Mapping[str, Any] = field(default_factory=FrozenDict, kw_only=True)
     title: str = field(default="", compare=False, kw_only=True)
+    intent: Intent = field(default=NO_INTENT, compare=False, repr=False, kw_only=True)
     _digest: bytes = field(default=b"", init=False, repr=False)  # computed on first use
     _onto: Dag | None = field(default=None, init=False, repr=False)  # the graph object that `rebase` made `target` from
 
@@ -306,6 +309,12 @@ class Changeset:
         """
         return replace(self, reason=reason, in_reply_to=in_reply_to, title=as_title(title) or self.title)
 
+    def with_intent(self, **facts: Any) -> Changeset:
+        """Return the same change with some fields of its `intent` set.
+
+        :meta private:"""
+        return replace(self, intent=replace(self.intent, **facts))
+
     # -- properties
 
     @property
@@ -388,7 +397,8 @@ class Changeset:
         return hash(self.digest)
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return partial(Changeset, inputs=self.inputs, title=self.title, subgraphs=self.subgraphs), (
+        build = partial(Changeset, inputs=self.inputs, intent=self.intent, title=self.title, subgraphs=self.subgraphs)
+        return build, (
             self.base,
             self.nodes,
             self.edges,
@@ -457,6 +467,8 @@ class Changeset:
             entry = onto.entries.get(name)
             now = None if entry is None else entry.spec.digest
             if now == node.after != node.old:  # with an equal hash, a change replaces only the stored code
+                if node.old is None and onto.wires(name) != self._new_wires(name):
+                    return Conflict("both-added", (name,), "adds it", "it was added with other inputs")
                 continue
             if now != node.old:
                 return _node_conflict(name, node, entry)
@@ -481,6 +493,11 @@ class Changeset:
         made = replace(made, target=target)
         object.__setattr__(made, "_onto", onto)
         return made
+
+    def _new_wires(self, name: str) -> tuple[Wire, ...]:
+        """The wires of a node that this change adds."""
+        edges = (change.new for (_, down), change in self.edges.items() if down == name)
+        return tuple(sorted(wire for wire in edges if wire is not None))
 
     def result_on(self, dag: Dag) -> Dag | None:
         """Return the graph after this change, if `rebase` has already computed it for this graph object."""
@@ -519,14 +536,13 @@ def _wire_at(dag: Dag, edge: Edge) -> Wire | None:
 def _node_conflict(name: str, change: NodeChange, entry: Entry | None) -> Conflict:
     """Describes the conflict between our `change` of a node and its `entry` in the graph that we rebase on."""
     ours = "removes it" if change.new is None else "adds it" if change.old is None else "changes it"
-    theirs = "it was removed" if entry is None else "it was added" if change.old is None else "it was changed"
+    if entry is None:
+        return Conflict("remove-vs-change", (name,), ours, "it was removed")
     if change.old is None:
-        kind = "both-added"
-    elif change.new is None or entry is None:
-        kind = "remove-vs-change"
-    else:
-        kind = "both-changed"
-    return Conflict(kind, (name,), ours, theirs)
+        return Conflict("both-added", (name,), ours, "another node has got that name")
+    if change.new is None:
+        return Conflict("remove-vs-change", (name,), ours, "it was changed")
+    return Conflict("both-changed", (name,), ours, "it was changed in another way")
 
 
 def _edge_conflict(edge: Edge, change: EdgeChange, wire: Wire | None) -> Conflict:
@@ -552,6 +568,8 @@ def _to_data(changeset: Changeset) -> dict[str, Any]:
         "edges": [[*edge, encode(change.old), encode(change.new)] for edge, change in changeset.edges.items()],
         "handling": encode(FrozenDict(changeset.handling)),
     }
+    if changeset.intent != NO_INTENT:
+        data["intent"] = encode(changeset.intent)
     optional = {"results": changeset.results, "inputs": changeset.inputs, "subgraphs": changeset.subgraphs}
     return data | sources.to_data() | {name: encode(FrozenDict(values)) for name, values in optional.items() if values}
 
@@ -565,7 +583,11 @@ def _from_data(data: Mapping[str, Any]) -> Changeset:
     results: FrozenDict[Any] = decode(data["results"]) if "results" in data else FrozenDict()
     inputs: FrozenDict[Any] = decode(data["inputs"]) if "inputs" in data else FrozenDict()
     change = Changeset(bytes.fromhex(data["base"]), nodes, edges, handling, results=results, inputs=inputs)
-    return replace(change, subgraphs=checked_subgraphs(decode(data["subgraphs"]))) if "subgraphs" in data else change
+    if "subgraphs" in data:
+        change = replace(change, subgraphs=checked_subgraphs(decode(data["subgraphs"])))
+    if "intent" in data:
+        change = replace(change, intent=checked_intent(decode(data["intent"])))
+    return change
 
 
 def _check_read(nodes: Mapping[str, Any], edges: Mapping[Edge, EdgeChange], handling: Mapping[str, Any]) -> None:

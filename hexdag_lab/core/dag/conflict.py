@@ -23,7 +23,20 @@ class Conflict:
     theirs: str
 
     def __str__(self) -> str:
-        return f"{self.kind} on {', '.join(self.keys)}: this change {self.ours}, but meanwhile {self.theirs}"
+        if self.kind in ("dangling", "unbound", "type"):  # `theirs` is the graph's own error
+            return f"this change no longer fits: {self.theirs}"
+        return f"this change {self.action}, but meanwhile {self.theirs}"
+
+    @property
+    def action(self) -> str:
+        """What the changeset does, with the name of the node or edge: "removes fit"."""
+        if self.kind == "cycle":
+            return self.ours
+        subject = ", ".join(self.keys)
+        words = self.ours.split()
+        if "it" not in words:
+            return f"{self.ours} {subject}"
+        return " ".join(subject if word == "it" else word for word in words)
 
     def error(self) -> DagError:
         """Return the conflict as an exception, for methods that return a graph."""

@@ -19,6 +19,7 @@ from hexdag_lab.core.votes.policies.people import PersonForRisk
 from . import effects as ef
 from . import events as ev
 from . import messages as ms
+from .aftermath import follow_proposals
 from .attempt_rules import rules_for
 from .budget import budget_requests, days, item_limit
 from .case_tests import jobs
@@ -40,7 +41,7 @@ from .queues.requests import replace_requests
 from .queues.table import is_stage
 from .reuse import reuse
 from .state import RunState
-from .step import Sign, Step, unsigned
+from .step import Sign, Step, TakesParams, unsigned, without_catalog
 from .steps import reports, waits
 from .steps.inheritance import inherit
 from .steps.replies import may_lose_calls
@@ -55,16 +56,26 @@ def decide(state: RunState, message: ms.Message) -> tuple[list[ev.AnyEvent], lis
 
 
 def apply(
-    state: RunState, message: ms.Message, least: float = 0.0, sign: Sign = unsigned
+    state: RunState,
+    message: ms.Message,
+    least: float = 0.0,
+    sign: Sign = unsigned,
+    takes: TakesParams = without_catalog,
 ) -> tuple[RunState, list[ev.AnyEvent], list[ef.Effect]]:
     """Like `decide`, but also returns the state after the events. `least` is the earliest time they may have."""
-    step = _decided(state, message, least, sign)
+    step = _decided(state, message, least, sign, takes)
     return step.state, step.events, step.effects
 
 
-def _decided(state: RunState, message: ms.Message, least: float = 0.0, sign: Sign = unsigned) -> Step:
+def _decided(
+    state: RunState,
+    message: ms.Message,
+    least: float = 0.0,
+    sign: Sign = unsigned,
+    takes: TakesParams = without_catalog,
+) -> Step:
     """Handles one message and all that follows from it. Returns the `Step` with the events and effects."""
-    step = Step(state, message.at, least, sign)
+    step = Step(state, message.at, least, sign, takes)
     if state.study is not None:
         study.decide(step, message)
         if step.state.ledger.open:
@@ -78,16 +89,13 @@ def _decided(state: RunState, message: ms.Message, least: float = 0.0, sign: Sig
     if state.day is not None and not isinstance(message, ms.Attach):  # a new leader takes over first
         days.renew_if_due(step)
     _route(step, message)
-    if step.events and isinstance(message, ms.WorkerSeen | ms.PoolChanged):
-        shards.follow_pool(step, message)
-        if state.queue is not None:
-            walkers.follow_pool(step, message)
-    if isinstance(message, ms.Attach | ms.WorkerSeen):
-        job_reports.follow_pool(step, message)
+    _follow_pool(step, message)
     if step.state.ledger.open and may_lose_calls(step, message):
         charge_lost(step, message)
     if step.state.earlier_rules is not state.earlier_rules:
         hand_over_votes(step)
+    if step.state.proposals is not state.proposals and not isinstance(message, ms.Dispatch):  # that has done it
+        follow_proposals(step)
     if state.queue is not None and state.queue.terms.group:
         replace_requests(step)
     waits.follow_up(step, state, message)
@@ -105,6 +113,15 @@ def _decided(state: RunState, message: ms.Message, least: float = 0.0, sign: Sig
 def _route(step: Step, message: ms.Message) -> None:
     if (routed := rules_for(message).route(step, message)) is not None:
         _HANDLERS[type(routed)](step, routed)
+
+
+def _follow_pool(step: Step, message: ms.Message) -> None:
+    if step.events and isinstance(message, ms.WorkerSeen | ms.PoolChanged):
+        shards.follow_pool(step, message)
+        if step.state.queue is not None:
+            walkers.follow_pool(step, message)
+    if isinstance(message, ms.Attach | ms.WorkerSeen):
+        job_reports.follow_pool(step, message)
 
 
 def _wake_if_needed(step: Step) -> None:
@@ -165,6 +182,7 @@ def _start(step: Step, m: ms.StartRun) -> None:
     inherit(step, m.inherited)
     if not m.is_fork or step.state.lacks_plan:
         turns.ask_for_plans(step)
+        holding.hold_for_plans(step)
     step.act(ef.Publish(1, step.state.dag))
     return step.reply(m.run)
 
@@ -322,6 +340,7 @@ def _dispatch(step: Step, m: ms.Dispatch) -> None:
     land(step)
     jobs.dispatch(step)  # the end of a test may apply its proposal
     if step.events:
+        follow_proposals(step)
         turns.drop_needless(step)
         holding.end_holds(step)  # before the nodes are chosen: no further step may come
     trials.end_trials(step)

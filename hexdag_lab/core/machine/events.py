@@ -818,9 +818,11 @@ class ProposalApproved(_Moved):
 
     Attributes:
         waits: The nodes that have to finish before it is applied.
+        holds: The nodes that do not start until then. Release 0.9 and earlier never set it.
     """
 
     waits: tuple[str, ...] = ()
+    holds: tuple[str, ...] = ()
 
 
 @record
@@ -894,6 +896,10 @@ class ProposalRevised(Event):
     Attributes:
         why: What changed.
         asks: The voters who are asked again because their limits are exceeded; empty if all are.
+        is_merged: Whether it now has parameters that another change has set, so that it is based on the latest version.
+        keeps_effect: Whether only its approval is taken back, because a person has edited it.
+        repeated: The new `Electorate.repeated`.
+        often_rerun: The new `Electorate.often_rerun`.
     """
 
     proposal: str
@@ -901,6 +907,22 @@ class ProposalRevised(Event):
     effect: Effect
     why: str
     asks: tuple[str, ...] = ()
+    is_merged: bool = False
+    keeps_effect: bool = False
+    repeated: tuple[str, ...] = ()
+    often_rerun: tuple[str, ...] = ()
+
+
+@record
+class ProposalRenamed(Event):
+    """Generated names of an open proposal's nodes have changed. Its ballots stand, since the work is the same.
+
+    Attributes:
+        names: The new name for each old one.
+    """
+
+    proposal: str
+    names: FrozenDict[str]
 
 
 @record
@@ -1058,7 +1080,8 @@ AnyEvent = (
     | ActionsInherited | ActionsReleased | NodeParked | NodeUnparked | StepEnded | StepReached | StepsDropped
     | AdviceGiven | StudySlept | ExperimenterCharged | SlotAwaited | ShardChanged
     | RetryDue | WaveCompleted | BallotCast | ProposalApplied | ProposalApproved | ProposalConflicted | ProposalExpired
-    | ProposalJudged | ProposalMade | ProposalOpened | ProposalRejected | ProposalRevised | ProposalSuperseded
+    | ProposalJudged | ProposalMade | ProposalOpened | ProposalRejected | ProposalRevised | ProposalRenamed
+    | ProposalSuperseded
     | ProposalWithdrawn | VersionCommitted | AnswerMissing | QuestionAnswered | QuestionAsked | NodeTried | TrialStarted
     | FilesMarked | NodePreviewed | StudyOpened | StudyAttached | ExperimentSubmitted | EvaluationChanged
     | NoteWritten | ExperimentFlagged | ExperimentUnflagged | ExperimenterLeft | ColumnDecided | UsesCounted
@@ -1084,6 +1107,7 @@ UNHOOKED = (
     ActionAdopted, CasesMatched, ItemsReturned, KeysRenamed, MatchClosed, CaseRated, CasesChecked, ChecksSet,
     ActionsInherited, ActionsReleased, NodeParked, NodeUnparked, SlotAwaited, StepEnded, StepReached, StepsDropped,
     ItemsReported, HoldBegan, HoldAnswered, HoldEnded, CallsReserved, ModelCalled, CallRefused, StudyCharged, ModelsSet,
+    ProposalRenamed,
     RequestReplaced, VoteHandedOver, NodePaced, ToolPolicySet, PollRequested, PollStarted, ProbeDue,
     CaseListens, CaseReceived, DeadlinesPassed, ListenerLeft, StepsRepeated,
     CaseRetried, CasesAdded, CasesArchived, CasesLeased, CasesMoved, LoadDue, QueueTermsSet, StageEnded, WalkerChanged,

@@ -87,7 +87,7 @@ def evolve(state: RunState, event: ev.AnyEvent) -> RunState:
         changed = on_their_way(changed)
     if changed.claims:
         changed = without_ended(state, changed)
-    if state.holds:
+    if state.holds or state.unapplied:
         changed = with_freed(state, changed, event)
     if changed.cleanups:
         changed = cleanup_ready(changed)

@@ -166,7 +166,7 @@ def _claims(state: RunState) -> Iterator[str]:
 def _holds(state: RunState) -> Iterator[str]:
     """Yields each hold that should have ended, and each node that was submitted ahead of a coming hold."""
     for hold in state.holds:
-        if state.resting or hold.agent not in state.seats or hold.node not in state.nodes:
+        if state.resting or hold.agent not in state.seats or (hold.node and hold.node not in state.nodes):
             yield f"{hold.agent} holds the nodes below {hold.node}, but one of them is gone, or the run rests"
         if state.has_seen(hold) and not state.is_under_review(hold):
             yield f"{hold.agent} holds the nodes below {hold.node}, but nothing is left to wait for"

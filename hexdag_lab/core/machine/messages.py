@@ -253,6 +253,7 @@ class Propose(_Sent):
     back_to      the version that it goes back to, if it is the revert that a verdict "worse" offers
     answers      the seqs of the events that it answers, if its proposer got several in one call
     title        its heading in the proposer's words, as `as_title` returns it
+    edits        the proposal of somebody else that it is a person's edit of
     """
 
     id: str
@@ -274,6 +275,7 @@ class Propose(_Sent):
     back_to: int = 0
     title: str = field(default="", kw_only=True)
     answers: tuple[int, ...] = field(default=(), kw_only=True)
+    edits: str = field(default="", kw_only=True)
 
 
 @record

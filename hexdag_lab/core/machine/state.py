@@ -88,9 +88,9 @@ class Moving(NamedTuple):
 
 
 class AgentHold(NamedTuple):
-    """The nodes below `node` wait for an agent.
+    """The nodes below `node` wait for an agent. Without a node, all nodes wait for its first plan.
 
-    event      the seq of the event that it has to answer;  proposals  those that it has made in answer
+    event      the seq of the event or turn to answer;  proposals  those that it has made in answer
     since      unix seconds from which its `seconds` count;  is_paused  they do not, while the agent waits to be called
     """
 
@@ -168,6 +168,7 @@ class RunState(NamedTuple):
     dry_run      makes this a run that only lists its actions
     queue        makes this a queue, and has its cases;  case_tests  the tests of its proposals
     timed        the open proposals that may have a deadline; a thousand calls of tools may wait without one
+    unapplied    the changes of the graph that were approved once, and are not applied, the oldest first
     """
 
     run: str = ""
@@ -241,6 +242,7 @@ class RunState(NamedTuple):
     case_tests: PastCaseTests = PastCaseTests()
     earlier_rules: tuple[ReplacedRules, ...] = ()
     catalog: ValueRef | None = None
+    unapplied: tuple[str, ...] = ()
 
     @property
     def started(self) -> bool:
@@ -339,6 +341,19 @@ class RunState(NamedTuple):
         nodes = self.nodes if self.waiters else None
         return _open_questions(self.questions, self.steps.waits, self.open, self.waiters, nodes)
 
+    def is_suspended(self, proposal: Proposal) -> bool:
+        """Whether no vote decides a proposal, because a person's edit of it is open, or is about to supersede it."""
+        if proposal.terminal:
+            return False
+        return any(edit in self.open or self.has_prevailed(edit) for edit in proposal.edited_by)
+
+    def has_prevailed(self, id_: str) -> bool:
+        """Whether the graph has what a proposal wanted, or what the one that took its place wanted."""
+        proposal = self.proposals[id_]
+        if proposal.state is ProposalState.SUPERSEDED and proposal.other:
+            return self.has_prevailed(proposal.other)
+        return proposal.state in (ProposalState.APPLIED, ProposalState.SUPERSEDED)
+
     def undecided(self, hold: AgentHold) -> list[Proposal]:
         """The proposals whose decision a hold waits for."""
         return [self.proposals[id_] for id_ in hold.proposals if id_ in self.open]
@@ -349,10 +364,14 @@ class RunState(NamedTuple):
 
     def has_seen(self, hold: AgentHold) -> bool:
         """Whether the agent of a hold has returned from its event."""
+        if not hold.node:
+            return self.discussion.open_turn(hold.event, hold.agent) is None
         return self.hooks.get(hold.agent, 0) >= hold.event
 
     def due_of(self, hold: AgentHold) -> float | None:
         """When a hold ends without an answer, in unix seconds; None while it is paused, or waits for a decision."""
+        if not hold.node:  # its turn ends when the planner's time is up
+            return None
         return None if hold.is_paused or self.is_under_review(hold) else hold.since + hold.seconds
 
     def version_of(self, digest: bytes) -> Version | None:
@@ -383,7 +402,7 @@ class RunState(NamedTuple):
         if self.budget is not None and self.budget.seconds is not None and self.since is not None and self.limited:
             times.append(self.since + self.budget.seconds - self.ran)
         for proposal in map(self.proposals.__getitem__, self.timed):
-            if proposal.state is ProposalState.OPEN and proposal.electorate is not None:
+            if proposal.state is ProposalState.OPEN and proposal.electorate and not self.is_suspended(proposal):
                 times += self._deadline(proposal, proposal.electorate, now)
         return min(times, default=None)
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
+from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.structure.levels import reached
 from hexdag_lab.core.runs.run import NodeRecord
 from hexdag_lab.core.runs.value import ValueRef
@@ -19,16 +20,31 @@ LATE = 1.0  #: seconds of delay or clock difference after which an event also re
 Sign = Callable[[ValueRef], ValueRef]
 """Signs a value with the lab's key, which the core does not have. It is a pure function."""
 
+TakesParams = Callable[[str, NodeSpec], bool]
+"""Says whether an operation accepts a node's parameters. That needs the catalog, which the core does not have."""
+
 
 def unsigned(value: ValueRef) -> ValueRef:
     return value
 
 
+def without_catalog(operation: str, spec: NodeSpec) -> bool:
+    return False
+
+
 class Step:
     """A scratch pad for `decide`: `emit` records an event and evolves the state, `act` adds an effect."""
 
-    def __init__(self, state: RunState, at: float, least: float = 0.0, sign: Sign = unsigned) -> None:
+    def __init__(
+        self,
+        state: RunState,
+        at: float,
+        least: float = 0.0,
+        sign: Sign = unsigned,
+        takes: TakesParams = without_catalog,
+    ) -> None:
         self.state, self.at, self.sign = state, max(at, state.at, least), sign
+        self.takes = takes
         self.happened = at if self.at - at >= LATE else None
         self.events: list[ev.AnyEvent] = []
         self.effects: list[ef.Effect] = []
@@ -79,6 +95,10 @@ class Step:
     def take_back_below(self, node: str, why: str) -> None:
         """Take back submissions that relied on an attempt without a result."""
         self._take_back(self.submitted_below([node]), why)
+
+    def take_back(self, nodes: Sequence[str], why: str) -> None:
+        """Take back some submissions, and those that rely on them."""
+        self._take_back(sorted({*nodes, *self.submitted_below(nodes)}), why)
 
     def take_back_chained(self, node: str, why: str) -> None:
         """Take back submissions that wait in the pool for the result of a node, directly or through other nodes.

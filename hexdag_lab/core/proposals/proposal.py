@@ -183,6 +183,7 @@ class Effect:
         estimate: The impact on the run; None in older journals.
         asked: How often the voters had to vote again.
         not_undone: For a revert, the actions since the version that it goes back to, as (node, tool, count).
+        reopened: The nodes that run again for a further input, or start again, without a `finished=` or `running=`.
     """
 
     keep: int = 0
@@ -198,6 +199,7 @@ class Effect:
     estimate: Estimate | None = None
     asked: int = 0
     not_undone: tuple[tuple[str, str, int], ...] = ()
+    reopened: tuple[str, ...] = field(default=(), kw_only=True)
 
     @property
     def warning(self) -> str:
@@ -321,6 +323,8 @@ class Proposal:
     title        its heading in the proposer's words; empty if none was given. `title_of` has one for every proposal
     replaced_by  the request that asks for its call again, with a message that came before the action began. The state
                  stays APPLIED if it had been approved, but that yes has started nothing
+    edits        the proposal of somebody else that it is a person's edit of;  edited_by  the ids of such edits of it
+    holds        the nodes that do not start before it is applied, since its approval
     """
 
     id: str
@@ -377,6 +381,9 @@ class Proposal:
     broken_cases: int = 0
     back_to: int = 0
     title: str = field(default="", kw_only=True)
+    edits: str = field(default="", kw_only=True)
+    edited_by: tuple[str, ...] = field(default=(), kw_only=True)
+    holds: tuple[str, ...] = field(default=(), kw_only=True)
 
     @property
     def touches_approve(self) -> bool:
@@ -520,6 +527,13 @@ class Proposal:
     def terminal(self) -> bool:
         """Whether its state is final."""
         return self.state in TERMINAL
+
+    @property
+    def was_overtaken(self) -> bool:
+        """Whether another change has ended its vote, by conflicting with it or by bringing the same work first."""
+        is_needless = self.state is ProposalState.SUPERSEDED and not self.other
+        has_ended = self.state is ProposalState.CONFLICTED or is_needless
+        return self.changes_graph and has_ended and self.electorate is not None and not self.approved
 
     @property
     def ballots_of_people(self) -> tuple[Ballot, ...]:

@@ -32,14 +32,14 @@ class AgentTurn(NamedTuple):
     Attributes:
         id: The position in the journal at which it began.
         agent: Who is asked.
-        occasion: "plan" at the start, "repair" after a node has failed, "revision" after a request for changes,
-            or "message" from a person.
+        occasion: "plan" at the start, "repair" after a node has failed, "revision" after a request for changes
+            or when a proposal no longer fits the run, or "message" from a person.
         at: When it began, in unix seconds.
         node: The node that has failed.
         proposal: The id of the agent's own proposal that a change would replace.
         requests: The requests for changes to that proposal.
         by: The person who has sent the message.
-        text: The message, or the error of the node.
+        text: The message, the error of the node, or why the proposal no longer fits.
         state: "open", "proposed", "answered" (in words), "failed", "dropped" (no longer needed) or "over limit".
         answer: The agent's words.
         proposed: The id of the proposal with which it has answered.

@@ -8,8 +8,9 @@ node, the rule and the fix.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
+from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.changeset import Changeset, Handling
 from hexdag_lab.core.dag.dag import Dag
 
@@ -36,12 +37,46 @@ class Plan:
     rerun: tuple[str, ...] = ()
     losses: tuple[tuple[str, int], ...] = ()
     refusals: tuple[Refusal, ...] = ()
+    reopened: tuple[str, ...] = ()  #: see `reopened_for`
+
+
+def reopened_for(changeset: Changeset, look: RecordOf) -> tuple[str, ...]:
+    """The nodes that start again for a change, although its `running=` and `finished=` do not say so.
+
+    - A node that only gets further inputs from an agent, if it has finished or runs again.
+    - A node with `finished="rerun"` that runs again by now, as after another change of the same kind.
+    """
+    found = []
+    for name in sorted({*changeset.changed, *(down for _, down in changeset.edges)}):
+        rec = look(name)
+        if rec is None or name in changeset.results or name in changeset.removed:
+            continue
+        runs_again = _at_work(rec) and rec.had_result
+        handling = changeset.handling.get(name)
+        if handling is None:
+            is_reopened = (runs_again or rec.state in PASSED) and _only_gets_inputs(changeset, name)
+        else:
+            is_reopened = runs_again and (handling.running, handling.finished) == ("refuse", "rerun")
+        if is_reopened:
+            found.append(name)
+    return tuple(found)
+
+
+def _only_gets_inputs(changeset: Changeset, name: str) -> bool:
+    if not changeset.intent.reruns_targets or name in changeset.nodes:
+        return False
+    edges = [edge for (_, down), edge in changeset.edges.items() if down == name]
+    are_new = all(edge.old is None for edge in edges)
+    return are_new and any(edge.new is not None and edge.new.param is not None for edge in edges)
 
 
 def plan(old: Dag, new: Dag, changeset: Changeset, look: RecordOf, cleanups: Iterable[str] = ()) -> Plan:  # noqa: C901
     """The impact of applying `changeset` (old -> new); `look(name)` returns a node's record.
 
     `cleanups`: the names of its clean-up nodes."""
+    if implied := reopened_for(changeset, look):
+        handlings = {**changeset.handling, **dict.fromkeys(implied, Handling("restart", "rerun"))}
+        changeset = replace(changeset, handling=FrozenDict(handlings))
     start, restart, cancel, rerun = set(changeset.added), set[str](), set[str](), set[str]()
     refusals: list[Refusal] = []
     reopened: set[str] = set()
@@ -106,6 +141,7 @@ def plan(old: Dag, new: Dag, changeset: Changeset, look: RecordOf, cleanups: Ite
         tuple(sorted(rerun)),
         losses,
         tuple(refusals),
+        implied,
     )
 
 

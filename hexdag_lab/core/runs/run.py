@@ -125,6 +125,7 @@ class NodeRecord(NamedTuple):
     items      of a map: its progress, and the results of its finished items
     calls      the answered calls of models behind its result, as if none were replayed
     spread     of a map with `workers=`: the shards of its latest attempt
+    had_result  a change has dropped a result of it, so an attempt from then on runs it again
     """
 
     state: NodeState = N.WAITING
@@ -172,6 +173,7 @@ class NodeRecord(NamedTuple):
     saw: int = 0
     calls: CallTotals = NO_CALLS
     spread: ShardTable | None = None
+    had_result: bool = False
 
     @property
     def live_spread(self) -> ShardTable | None:

@@ -62,6 +62,7 @@ class Caps:
 
 
 UNCAPPED = Caps(None, None, None)
+FIRST_PLAN = "plan"  #: in `Seat.holds`: the whole graph waits for its first plan
 ANSWER_SECONDS = 120.0  #: the time that an agent has for one vote or event, by default
 REMIND = 60.0  #: seconds before a deadline at which people get a reminder, by default
 SILENCES = (Choice.ABSTAIN, Choice.REJECT)  #: what a missing vote may count as; only a policy can make it a yes

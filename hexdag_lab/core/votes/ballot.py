@@ -33,6 +33,7 @@ class Choice(StrEnum):
 
 ChoiceLike = Literal["approve", "reject", "abstain", "request_changes", "it was done"] | Choice | bool
 """What a voter may give as a choice."""
+BY_EDIT = "edit"  #: `via` of the no that a person casts on a proposal by editing it
 BY_DEFAULT = "default"  #: value of `Ballot.via` if it was cast at the deadline, for a seat with `otherwise`
 CHOICES = (Choice.APPROVE, Choice.REJECT, Choice.ABSTAIN, Choice.REQUEST_CHANGES)
 OBJECTIONS = (Choice.REJECT, Choice.REQUEST_CHANGES)

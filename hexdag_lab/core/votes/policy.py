@@ -112,6 +112,9 @@ class Electorate:
         rule_keepers: If it changes a queue's rules, the people of whom one has to approve, unless one has proposed it.
         rule_changes: How often the queue's rules had changed when these voters were chosen.
         counts_owners_no: Whether the no of an owner who is no member has weight. It had none up to release 0.9.
+        repeated: The nodes whose side effects an agent's further input would repeat, or whose values, set by hand, it
+            would drop. They need a person's vote.
+        often_rerun: The nodes that the same agent has made run again three times in that way. They need one too.
     """
 
     seats: tuple[Seat, ...]
@@ -140,6 +143,8 @@ class Electorate:
     rule_changes: int = 0
     counts_owners_no: bool = field(default=False, kw_only=True)
     keeps_people: bool = False
+    repeated: tuple[str, ...] = ()
+    often_rerun: tuple[str, ...] = ()
 
 
 Ballots = dict[str, Ballot]

@@ -18,6 +18,8 @@ from typing import Any, NamedTuple
 
 from hexdag_lab.core.base.errors import Refused, SchemaError
 from hexdag_lab.core.base.serial import loads
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.renaming import renamed
 from hexdag_lab.core.evidence.change_outcome import ChangeOutcome
 from hexdag_lab.core.evidence.evidence import Evidence
 from hexdag_lab.core.evidence.text import verdict_line
@@ -28,7 +30,8 @@ from hexdag_lab.core.machine.budget.budget_requests import ASKER
 from hexdag_lab.core.machine.evolve import evolve
 from hexdag_lab.core.machine.explain.diffs import proposal_diff
 from hexdag_lab.core.machine.explain.title import title_of
-from hexdag_lab.core.machine.proposals.apply_proposal import deciders
+from hexdag_lab.core.machine.proposals.apply_proposal import deciders, lacks_only_additions
+from hexdag_lab.core.machine.proposals.param_merging import with_merged_params
 from hexdag_lab.core.machine.proposals.renewal import is_copy
 from hexdag_lab.core.machine.proposals.signatures import Signable, refused
 from hexdag_lab.core.machine.queues.table import queue_of
@@ -44,7 +47,7 @@ from hexdag_lab.core.machine.studies.scope import overstep
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.core.studies.terms import RevisionRequest, StudyExtension, is_study, parent_of
 from hexdag_lab.core.votes.agent import Seat
-from hexdag_lab.core.votes.ballot import BY_DEFAULT, Ballot, Choice
+from hexdag_lab.core.votes.ballot import BY_DEFAULT, BY_EDIT, Ballot, Choice
 from hexdag_lab.core.votes.policies.custom import own_parts
 from hexdag_lab.core.votes.policies.people import deadline_of
 from hexdag_lab.core.votes.policy import Verdict
@@ -457,22 +460,23 @@ class _Audit:
 
     def _proposal(self, seq: int, p: Proposal) -> None:
         """Verifies a proposal's signature and that its change is the signed one, and adds it to the report."""
-        sent = p.sent or p.changeset
-        base = next((v.digest for v in self.state.versions if v.number == p.base), sent.base)
-        sent = replace(sent, base=base)
+        base = next((v.digest for v in self.state.versions if v.number == p.base), p.changeset.base)
+        sent = p.sent or replace(p.changeset, base=base)
+        edits = "" if p.in_reply_to else p.edits  # the revision of an edit inherits that
         priority = (
             whole(p.proof.claims.get("priority")) if p.proof else p.priority
         )  # the journal has the priority that the role allows
         m = ms.Propose(
             p.at, p.id, sent, p.by, p.reason, priority, p.apply_from, p.raises, p.in_reply_to, proof=p.proof,
             steers=p.steers, notebook=p.notebook or "", node=p.node or "", fix=p.fix, back_to=p.back_to, title=p.title,
+            edits=edits,
         )  # fmt: skip
         asks = p.by == ASKER and p.kind in ("budget", "tool_call") and p.proof is None
         if p.evidence is not None:
             proof = self._by_study(seq, p, p.evidence.study)
         else:
             proof = "made by the run" if asks else self._signature(seq, m, p.at)
-        if p.sent is not None and _net(sent, self.state) != p.changeset.digest:
+        if p.sent is not None and p.changeset.digest not in _fitted_digests(self.state, p, sent):
             self.wrong(seq, f"the change of {p.id} differs from the one that {p.by} has signed")
         self.votes.append(_vote(p.id, p.proposer, "proposed", p.at, "", proof, p.proof))
 
@@ -556,6 +560,8 @@ class _Audit:
             proof = "made by the lab"
         elif b.via == BY_DEFAULT and b.proof is None:
             proof = self._default(event)
+        elif b.via == BY_EDIT and b.proof is None:
+            proof = self._edit(event)
         else:
             m = ms.CastBallot(b.at, event.proposal, b.voter, b.choice, b.reason, b.via, b.nodes, proof=b.proof)
             m = replace(m, most_lost=b.most_lost, most_cost=b.most_cost, in_bulk=b.in_bulk)
@@ -563,6 +569,14 @@ class _Audit:
             proof = self._signature(event.seq, m, b.at)
         said = f"{b.choice.value}, for all" if b.for_all else b.choice.value
         self.votes.append(_vote(event.proposal, b.voter, prefix + said, b.at, b.via, proof, b.proof))
+
+    def _edit(self, event: ev.BallotCast) -> str:
+        """Checks the no that comes with a person's edit, whose signature stands for it."""
+        edits = map(self.state.proposals.__getitem__, self.state.proposals[event.proposal].edited_by)
+        if event.ballot.choice is Choice.REJECT and any(edit.by == event.ballot.voter for edit in edits):
+            return "follows from the voter's edit"
+        self.wrong(event.seq, f"the ballot of {event.ballot.voter} is not signed, and follows from no edit")
+        return "BAD"
 
     def _answer(self, event: ev.QuestionAnswered) -> None:
         """Verifies an answer's signature, or that its default was due, and adds it to the report."""
@@ -674,7 +688,7 @@ class _Audit:
             self.wrong(event.seq, f"v{event.version} refers to proposal {proposal.id}, which {became}")
         if event.version != self.state.version + 1:
             self.wrong(event.seq, f"v{event.version} follows v{self.state.version}")
-        if event.changeset.digest != proposal.changeset.digest:
+        if event.changeset.digest not in (proposal.changeset.digest, _rest_of(proposal.changeset, self.state)):
             self.wrong(event.seq, f"v{event.version} differs from the change that was voted on as {proposal.id}")
 
 
@@ -708,10 +722,24 @@ def _released(evidence: Evidence) -> tuple[object, ...]:
     return search, holdout, steps, evidence.is_best, evidence.isolated, evidence.confined, evidence.cuts
 
 
-def _net(sent: Any, state: RunState) -> bytes | None:
-    """The digest of a change after rebasing it on the latest version; None if it conflicts."""
-    rebased = sent.rebase(state.dag)
-    return getattr(rebased, "digest", None)
+def _fitted_digests(state: RunState, proposal: Proposal, sent: Changeset) -> list[bytes]:
+    """The digests that a signed change may have after it was fitted to the latest version."""
+    names = proposal.changeset.intent.generated
+    named = renamed(sent, {name: names.get(first, name) for first, name in sent.intent.generated.items()})
+    merged = with_merged_params(state, replace(proposal, changeset=named), lambda operation, spec: True)
+    # Release 0.9 and earlier dropped an equal node even if the graph had other inputs for it.
+    in_graph = {
+        name for name in sent.added if name in state.dag and state.dag.nodes[name].digest == sent.nodes[name].after
+    }
+    fused = replace(sent, nodes={name: node for name, node in sent.nodes.items() if name not in in_graph})
+    rebased = (change.rebase(state.dag) for change in (merged, fused))
+    return [change.digest for change in rebased if isinstance(change, Changeset)]
+
+
+def _rest_of(voted: Changeset, state: RunState) -> bytes | None:
+    """The digest of a change without the nodes and edges that others have added first; None if more differs."""
+    rebased = voted.rebase(state.dag)
+    return rebased.digest if isinstance(rebased, Changeset) and lacks_only_additions(rebased, voted) else None
 
 
 def _rows(first: int, last: int) -> str:

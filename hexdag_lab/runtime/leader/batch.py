@@ -18,7 +18,7 @@ from hexdag_lab.core.machine.events import AnyEvent
 from hexdag_lab.core.machine.messages import Message
 from hexdag_lab.core.machine.proposals.outcomes import lessons
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.machine.step import Sign, unsigned
+from hexdag_lab.core.machine.step import Sign, TakesParams, unsigned, without_catalog
 from hexdag_lab.core.votes.credit import ToolCredit
 from hexdag_lab.runtime.artifacts import cache
 from hexdag_lab.runtime.journal import hash_chain, store_schema
@@ -42,8 +42,10 @@ class Batch:
         states: dict[str, RunState],
         least: Callable[[str, RunState], float] = lambda run, state: 0.0,
         sign: Sign = unsigned,
+        takes: TakesParams = without_catalog,
     ) -> None:
         self._before, self._least, self._sign = states, least, sign
+        self._takes = takes
         self.sent: list[InboxItem] = []  #: messages from one run to another, which are not decided yet
         self.states: dict[str, RunState] = {}
         self.touched: dict[str, None] = {}
@@ -64,7 +66,7 @@ class Batch:
     def apply(self, run: str, message: Message, item: InboxItem | None) -> None:
         """Decide a message; `item` gets the answer."""
         before = self.state(run)
-        state, events, effects = apply(before, message, self._least(run, before), self._sign)
+        state, events, effects = apply(before, message, self._least(run, before), self._sign, self._takes)
         rows = [dumps(event) for event in events]  # a message whose events cannot be written counts as not decided
         if not before.started and state.started:
             self.started.append(run)

@@ -519,7 +519,7 @@ class Controller:
 
     def _decided(self, items: list[InboxItem], error: SchemaError | None) -> Batch:
         """Decides `items` and the messages that they cause, without committing; with `error`, fails them all."""
-        batch = Batch(self._runs.states, self._timers.least, self._shipping.seal)
+        batch = Batch(self._runs.states, self._timers.least, self._shipping.seal, self.desk.catalog.takes)
         for item in items:
             if (failed := error or self._try_to_decide(batch, item)) is not None:
                 batch.replies.append((item, failed))

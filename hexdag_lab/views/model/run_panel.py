@@ -123,7 +123,7 @@ def _holds(state: RunState) -> list[dict[str, str]]:
         waiting = sum(state.nodes[name].state not in SETTLED for name in held_by(state, own))
         if waiting:
             text = f"{waiting} held by {wording.clean(agent, 40)}"
-            chips.append({"text": text, "search": f"{own[0].node}+", "tone": "suspended"})
+            chips.append({"text": text, "search": own[0].node and f"{own[0].node}+", "tone": "suspended"})
     return chips
 
 

@@ -15,7 +15,7 @@ from hexdag_lab.core.base.wording import first_lines
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.code.source.text_nodes import own_params
 from hexdag_lab.core.dag.dag import Dag
-from hexdag_lab.core.machine.discussion.turns import repliers
+from hexdag_lab.core.dag.subgraphs import remaining
 from hexdag_lab.core.machine.queues.groups import listening_on_older_versions
 from hexdag_lab.core.proposals.corrections import typed_value
 from hexdag_lab.core.proposals.proposal import run_of
@@ -304,14 +304,13 @@ def _edit(user: UserSession, m: messages.DoEdit) -> str:
     run = user.lab.open_run(run_of(id_))
     values = {(str(node), str(key)): str(text) for node, key, text in m["values"]}
     kept = [str(name) for name in m["kept"]]
-    change, reason = run.feed.state.proposals[id_].changeset, str(m.get("reason", "")) or f"{id_}, edited"
-    error = user.propose(run, lambda: edited(change, run.view.dag, kept, values), reason)
-    if error or run.feed.state.proposals[id_].terminal:
-        return error
-    # Editing must not approve the original; its voters see that there is a newer proposal.
-    would_revise = run.state.proposals[id_].by in repliers(run.state.seats)
-    choice = "reject" if would_revise else "request_changes"
-    return user.vote(id_, choice, f"edited by {user.viewer}: see the newer proposal", "")
+    reason = str(m.get("reason", "")) or f"{id_}, edited"
+
+    def propose_edit(by: str) -> None:
+        original = run.proposal(id_)
+        original.propose_edit(edited(original.changeset, run.view.dag, kept, values), by, reason)
+
+    return user.act("propose a change", propose_edit)
 
 
 def _again(user: UserSession, m: messages.DoAgain) -> str:
@@ -533,8 +532,7 @@ ACTIONS = (*_ON_LAB, *_ON_RUN)  #: each has a row in the table of docs/security.
 
 
 # -- Editing a proposal before it is approved: leave out nodes, or change parameters.
-# The edited change becomes a new proposal by the user who edited it. On the original, that user requests changes and
-# refers to the new proposal.
+# The edited change becomes a new proposal by the user who edited it. The original is suspended until that is decided.
 
 
 class NodeEdit(NamedTuple):
@@ -577,8 +575,12 @@ def edited(change: Changeset, dag: Dag, kept: Collection[str], values: Mapping[t
     made = Changeset.between(dag, target)
     if made.empty:
         raise DagError("the edit leaves nothing to propose; reject the proposal instead")
-    handling = {name: how for name, how in change.handling.items() if name in made.nodes}
-    return replace(made, handling=FrozenDict(handling))
+    dropped = change.nodes.keys() - set(kept)
+    reruns = [name for name, outcome in change.results.items() if outcome is None and name not in dropped]
+    made = made.with_results(dict.fromkeys(reruns))
+    handling = {name: how for name, how in change.handling.items() if name in made.touches}
+    subgraphs = remaining(change.subgraphs, made.added)
+    return replace(made, handling=FrozenDict(handling), intent=change.intent, subgraphs=subgraphs)
 
 
 def _undone(target: Dag, dag: Dag, name: str) -> Dag:

@@ -204,7 +204,7 @@ class TestConflicts:
     def test_both_added(self, dag: Dag) -> None:
         found = conflict(Changeset.on(dag).add_node(REPORT), dag.add_node(REPORT.but(retries=1)))
         assert (found.kind, found.keys) == ("both-added", ("report",))
-        assert str(found) == "both-added on report: this change adds it, but meanwhile it was added"
+        assert str(found) == "this change adds report, but meanwhile another node has got that name"
 
     def test_both_changed(self, dag: Dag) -> None:
         found = conflict(Changeset.on(dag).replace_node("fit", other), dag.replace_node("fit", lambda load: 2))

@@ -105,8 +105,6 @@ def test_overlapping_proposals_conflict_and_the_conflict_tells_both_intents() ->
     lab.propose("p2", base.remove_node("fit"), by="bob")
     for voter in ("bob", "cy"):
         lab.vote("p1", voter)
-    for voter in ("ada", "cy"):
-        lab.vote("p2", voter)
     assert lab.told() == text("""
            0  ada proposes p1: ~1 node
            0  p1 opened
@@ -121,20 +119,19 @@ def test_overlapping_proposals_conflict_and_the_conflict_tells_both_intents() ->
            0  p1 approved: 1.00 of more than 0.50
            0  p1 applied: 1.00 of more than 0.50
            0  v2 by ada: ~1 node
-           0  ada on p2: approve
-           0  cy on p2: approve
-           0  p2 approved: 1.00 of more than 0.50
-           0  p2 conflicted: remove-vs-change on fit: this change removes it, but meanwhile it was changed
+           0  p2 conflicted: this change removes fit, but meanwhile ada has changed it (p1, v2). If it is still \
+wanted, bob has to propose it again on v2
     """)
     # Who comes too late to the vote is told at once.
     lab.propose("p3", base.replace_node("fit", spec("fit", "3")), by="cy")
     assert lab.told() == text("""
            0  cy proposes p3: ~1 node
-           0  p3 conflicted: both-changed on fit: this change changes it, but meanwhile it was changed
+           0  p3 conflicted: this change changes fit, but meanwhile ada has changed it (p1, v2). If it is still \
+wanted, cy has to propose it again on v2
     """)
 
 
-def test_an_innocent_pair_that_closes_a_cycle_is_caught_when_the_second_is_applied() -> None:
+def test_an_innocent_pair_that_closes_a_cycle_is_caught_when_the_first_is_applied() -> None:
     lab = Diary("load > a, load > b")
     lab.start()
     base = lab.change()
@@ -143,8 +140,6 @@ def test_an_innocent_pair_that_closes_a_cycle_is_caught_when_the_second_is_appli
     lab.propose("p2", base.add_edge("b", "a"), by="bob")
     lab.vote("p1", "bob")
     lab.vote("p1", "cy")
-    lab.vote("p2", "ada")
-    lab.vote("p2", "cy")
     assert lab.told() == text("""
            0  ada proposes p1: +1 edge
            0  p1 opened
@@ -159,10 +154,8 @@ def test_an_innocent_pair_that_closes_a_cycle_is_caught_when_the_second_is_appli
            0  p1 approved: 1.00 of more than 0.50
            0  p1 applied: 1.00 of more than 0.50
            0  v2 by ada: +1 edge
-           0  ada on p2: approve
-           0  cy on p2: approve
-           0  p2 approved: 1.00 of more than 0.50
-           0  p2 conflicted: cycle on b, a, b: this change adds b -> a, but meanwhile other edges form a cycle with it
+           0  p2 conflicted: ada was quicker to rewire b (p1, v2): this change adds b -> a, but meanwhile other edges \
+form a cycle with it. If it is still wanted, bob has to propose it again on v2
     """)
     assert lab.state.version == 2
 
@@ -229,7 +222,7 @@ def test_progress_of_other_nodes_never_voids_an_approval() -> None:
     assert lab.state.proposals["p1"].state is ProposalState.APPLIED
 
 
-def test_a_proposal_of_which_part_is_there_already_is_voted_on_anew_and_all_of_it_has_nothing_to_do() -> None:
+def test_a_proposal_of_which_part_is_there_already_keeps_its_ballots_and_all_of_it_has_nothing_to_do() -> None:
     lab = Diary("load > fit")
     lab.start()
     base = lab.change()
@@ -238,26 +231,19 @@ def test_a_proposal_of_which_part_is_there_already_is_voted_on_anew_and_all_of_i
     lab.propose("p3", base.add_node(spec("plot")), by="cy")
     lab.vote("p1", "bob")
     lab.vote("p1", "cy")
-    lab.told()
+    assert lab.told().endswith("p3 superseded: already applied")
     lab.vote("p2", "ada")
     lab.vote("p2", "cy")
     assert lab.told() == text("""
            0  ada on p2: approve
            0  cy on p2: approve
            0  p2 approved: 1.00 of more than 0.50
-           0  p2 needs a new vote: part of it is in the graph already
-              ask ada about p2
-              ask cy about p2
+           0  p2 applied: 1.00 of more than 0.50
+           0  v3 by bob: +1 node
     """)
     assert lab.state.proposals["p2"].changeset.added == ("more",)
-    lab.vote("p3", "ada")
-    lab.vote("p3", "bob")
     lab.propose("p4", base.add_node(spec("plot")), by="cy")
     assert lab.told() == text("""
-           0  ada on p3: approve
-           0  bob on p3: approve
-           0  p3 approved: 1.00 of more than 0.50
-           0  p3 superseded: already applied
            0  cy proposes p4: +1 node
            0  p4 superseded: already applied
     """)

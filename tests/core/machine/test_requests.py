@@ -177,8 +177,8 @@ def test_the_study_of_a_file_that_cannot_be_extended_points_to_again():
 def test_a_revision_that_no_longer_fits_replaces_nothing():
     review = Review().ask().submit(0.4)
     change(review, "model")
-    assert (review.propose()[SECOND].state, review[FIRST].state) == ("CONFLICTED", "OPEN")
-    assert f"its revision {SECOND} is CONFLICTED" in review.notes(FIRST)
+    assert (review.propose()[SECOND].state, review[FIRST].state) == ("CONFLICTED", "CONFLICTED")
+    assert review[FIRST].other != SECOND
 
 
 @pytest.mark.parametrize(("choice", "outcome"), [("approve", "approved"), ("reject", "rejected")])

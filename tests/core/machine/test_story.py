@@ -284,6 +284,7 @@ SENTENCES = [
     (ev.NoteWritten(1, 0.0, "ada", "trees overfit"), "ada notes: trees overfit"),
     (ev.ExperimentFlagged(1, 0.0, "e2", "ada", "a leak", True), "ada flags e2: a leak"),
     (ev.ExperimentUnflagged(1, 0.0, "e2", "ada", False, False), "ada unflags e2"),
+    (ev.ProposalRenamed(1, 0.0, "p1", FrozenDict({"fit_1": "fit_2"})), "in p1, fit_1 is now fit_2"),
     (ev.ExperimenterLeft(1, 0.0, "ada"), "ada leaves the study"),
     (ev.ExperimentDiscarded(1, 0.0, "e2", "ada", "a leak"), "ada discards e2: a leak"),
     (ev.StudyExtended(1, 0.0, "r/p2", StudyExtension("r~s1", 5)), "r/p2 extends the study"),

@@ -15,6 +15,9 @@ from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.case_tests.review import requests_for
 from hexdag_lab.core.machine.proposals import signatures
 from hexdag_lab.core.machine.proposals.apply_proposal import end, missing_votes
+from hexdag_lab.core.machine.proposals.conflicts import cause_of
+from hexdag_lab.core.machine.proposals.lineage import has_revisions_left, may_try_again, task_of
+from hexdag_lab.core.machine.proposals.lineage import is_revisable as is_revisable
 from hexdag_lab.core.machine.proposals.proposals import at_rest
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.step import Step
@@ -148,11 +151,6 @@ def _has_failed(state: RunState, node: str) -> bool:
     return rec is not None and rec.state is NodeState.FAILED and not rec.excused
 
 
-def is_revisable(proposal: Proposal) -> bool:
-    """Whether its proposer has written it as a change of the graph. Nodes and studies answer requests themselves."""
-    return proposal.changes_graph and not proposal.node and proposal.evidence is None and proposal.fix is None
-
-
 def _ask_for_revision(step: Step, proposal: Proposal) -> None:
     """Gives the author of a proposal a turn to revise it, once all votes are in and a request is unanswered."""
     state = step.state
@@ -164,20 +162,28 @@ def _ask_for_revision(step: Step, proposal: Proposal) -> None:
     heard = {request for turn in earlier for request in turn.requests}
     if heard.issuperset(requests_for(state, proposal)):
         return
-    count = _count_revisions(state, proposal)
-    step.emit(ev.TurnBegan, agent=proposal.by, occasion="revision", replaces=proposal.id)
-    if count >= MAX_REVISIONS:
+    _begin_revision(step, proposal)
+
+
+def ask_again(step: Step, proposal: Proposal) -> None:
+    """Give an agent a turn if its proposal has ended in a conflict, or was rejected by a check since the vote."""
+    state = step.state
+    if proposal.conflict is not None:
+        cause = cause_of(proposal.conflict, state.proposals.get(proposal.other))
+    elif proposal.broken is not None:
+        cause = f"it was approved, but since the vote, {proposal.broken.message}"
+    else:
+        return
+    is_revising = any(turn.is_open for turn in state.discussion.revisions_of(proposal.id))
+    if may_try_again(state, proposal) and not is_revising:
+        _begin_revision(step, proposal, cause)
+
+
+def _begin_revision(step: Step, proposal: Proposal, cause: str = "") -> None:
+    is_within_limit = has_revisions_left(step.state, proposal)
+    step.emit(ev.TurnBegan, agent=proposal.by, occasion="revision", replaces=proposal.id, text=cause)
+    if not is_within_limit:
         _end_over_limit(step, proposal.by, f"it was asked for {MAX_REVISIONS} revisions already")
-
-
-def _count_revisions(state: RunState, proposal: Proposal) -> int:
-    """How often an agent was asked to revise a proposal and its forerunners, since a person's message."""
-    told = {turn.proposed for turn in state.discussion.turns if turn.occasion == "message"}
-    count = len(state.discussion.revisions_of(proposal.id))
-    while proposal.in_reply_to and proposal.id not in told:
-        proposal = state.proposals[proposal.in_reply_to]
-        count += len(state.discussion.revisions_of(proposal.id))
-    return count
 
 
 def _end_over_limit(step: Step, agent: str, why: str) -> None:
@@ -186,45 +192,30 @@ def _end_over_limit(step: Step, agent: str, why: str) -> None:
 
 
 def drop_needless(step: Step) -> None:
-    """End the turns and the rival plans that nobody needs any more."""
-    if not step.state.discussion.turns:
-        return
-    for event in list(step.events):
-        if isinstance(event, ev.VersionCommitted):
-            _end_rivals(step, event.proposal)
+    """End the turns that nobody needs any more."""
     for turn in step.state.discussion.open:
         if why := _why_needless(step.state, turn):
             step.emit(ev.TurnEnded, agent=turn.agent, turn=turn.id, state="dropped", why=why)
 
 
-def _end_rivals(step: Step, applied: str) -> None:
+def end_rivals(step: Step, applied: str) -> None:
     """After a plan or a repair is applied, ends the other planners' proposals and turns for the same task."""
     # Two planners' first plans are alternatives, as are their repairs of a node. The run waits for only one.
     state = step.state
-    task = _task_of(state, applied)
+    task = task_of(state, state.proposals[applied])
     if task is None:
         return
     winner = state.proposals[applied].by
     why = f"the {task[0]} of {winner} was chosen"
     for id_ in state.open:
-        if _task_of(state, id_) == task:
+        rival = state.proposals[id_]
+        if task_of(state, rival) == task and not state.is_suspended(rival):  # that ends with its edit
             end(step, ev.ProposalSuperseded, id_, why, winner, other=applied)
     for turn in state.discussion.open:
-        own = _task_of(state, turn.proposal) if turn.occasion == "revision" else (turn.occasion, turn.node)
+        is_revision = turn.occasion == "revision"
+        own = task_of(state, state.proposals[turn.proposal]) if is_revision else (turn.occasion, turn.node)
         if own == task and turn.agent != winner:
             step.emit(ev.TurnEnded, agent=turn.agent, turn=turn.id, state="dropped", why=why)
-
-
-def _task_of(state: RunState, id_: str) -> tuple[str, str] | None:
-    """The occasion and the node of a first plan or a repair, or of its revision; None for other proposals."""
-    first = state.proposals[id_]
-    while first.in_reply_to:
-        first = state.proposals[first.in_reply_to]
-    from_nothing = not len(state.versions[first.base - 1].dag)
-    for turn in state.discussion.turns:
-        if turn.proposed == first.id and (turn.occasion == "repair" or (turn.occasion == "plan" and from_nothing)):
-            return turn.occasion, turn.node
-    return None
 
 
 def _why_needless(state: RunState, turn: AgentTurn) -> str:
@@ -241,6 +232,8 @@ def why_settled(proposal: Proposal) -> str:
     """Why a proposal needs no revision, whatever was requested; empty if it may."""
     if proposal.state in (*_ACCEPTED, ProposalState.WITHDRAWN, ProposalState.SUPERSEDED):
         return f"its proposal is {proposal.state.lower()}"
+    if proposal.edited_by:
+        return "a person has edited its proposal"
     choices = {ballot.choice for ballot in proposal.ballots_of_people}
     if proposal.terminal and Choice.REJECT in choices and Choice.REQUEST_CHANGES not in choices:
         return "a person has rejected its proposal"

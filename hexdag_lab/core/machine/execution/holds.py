@@ -1,4 +1,4 @@
-"""Which nodes wait for an agent with `holds=`, and how holds change the state: a part of `evolve`.
+"""Which nodes wait for an agent with `holds=` or for an approved change, and how holds change the state.
 
 A hold begins with an event about a node, and keeps the nodes below it from being submitted. Such a node is dropped when
 it comes out of the frontier, so it is queued again after each event that may free it.
@@ -13,6 +13,7 @@ from functools import cached_property
 from typing import Any, get_args
 
 from hexdag_lab.core.base.speedups import last_answer
+from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.state import AgentHold, RunState
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
@@ -29,6 +30,20 @@ NODE_EVENTS = frozenset(
 )
 #: after these, a hold may cover fewer nodes
 _FREEING = frozenset({ev.HoldAnswered, ev.ProposalApproved, ev.VersionCommitted})
+#: after these, an approved change may hold fewer nodes
+_FREEING_FROM_CHANGE = frozenset(
+    {
+        ev.NodeSuspended,
+        ev.ProposalApplied,
+        ev.ProposalApproved,
+        ev.ProposalConflicted,
+        ev.ProposalExpired,
+        ev.ProposalRejected,
+        ev.ProposalSuperseded,
+        ev.ProposalWithdrawn,
+        ev.VersionCommitted,
+    }
+)
 
 
 @last_answer
@@ -58,20 +73,22 @@ def is_about_nodes(pattern: str) -> bool:
 
 
 class HeldNodes:
-    """The nodes that agents hold in one state, or that wait for a person before they spend."""
+    """The nodes that agents or approved changes hold in one state, or that wait for a person before they spend."""
 
     def __init__(self, state: RunState) -> None:
         self._state = state
 
     def __contains__(self, node: str) -> bool:
-        return node in self._state.ledger.holds or (bool(self._state.holds) and node in self._nodes)
+        return node in self._state.ledger.holds or (
+            bool(self._state.holds or self._state.unapplied) and node in self._nodes
+        )
 
     def __iter__(self) -> Iterator[str]:
         return iter(self._nodes)
 
     @cached_property
     def _nodes(self) -> frozenset[str]:
-        return held_by(self._state, self._state.holds)
+        return held_by(self._state, self._state.holds).union(held_for_changes(self._state))
 
 
 def held_by(state: RunState, holds: Iterable[AgentHold]) -> frozenset[str]:
@@ -79,13 +96,47 @@ def held_by(state: RunState, holds: Iterable[AgentHold]) -> frozenset[str]:
     plain = set[str]()
     waiting = set[str]()
     for hold in holds:
-        if hold.node in state.dag:
+        if hold.node in state.dag or not hold.node:
             has_waits = any(_waits(proposal) for proposal in state.undecided(hold))
             (waiting if has_waits else plain).add(hold.node)
-    held = state.dag.below(*plain)
+    held = _below(state.dag, plain)
     if waiting:
-        held |= state.dag.below(*waiting) - _awaited(state)
-    return frozenset(held)
+        held |= _below(state.dag, waiting) - _awaited(state)
+    return held
+
+
+def _below(dag: Dag, nodes: set[str]) -> frozenset[str]:
+    """The nodes that holds after these cover. The hold for a first plan has no node, and covers all."""
+    return frozenset(dag.entries) if "" in nodes else dag.below(*(node for node in nodes if node in dag))
+
+
+def held_for_changes(state: RunState) -> dict[str, str]:
+    """The nodes that wait for an approved change that touches them, each with the id of its proposal."""
+    proposals = _holding_changes(state)
+    held = {}
+    for proposal in reversed(proposals):
+        needed = _needed_by(state, proposal, proposals)
+        held |= {node: proposal.id for node in proposal.holds if node not in needed}
+    return held
+
+
+def _holding_changes(state: RunState) -> list[Proposal]:
+    approved = (state.proposals[id_] for id_ in state.unapplied)
+    return [proposal for proposal in approved if proposal.holds and not proposal.terminal]
+
+
+def _needed_by(state: RunState, proposal: Proposal, holding: list[Proposal]) -> set[str]:
+    """All nodes that must run before a proposal is applied. To hold one of them would be a deadlock."""
+    needed = set[str]()
+    blockers = [proposal]
+    for blocker in blockers:  # the list grows meanwhile
+        needed |= _needed_for(state, _waits(blocker))
+        awaited_ids = {state.nodes[node].waits_for for node in needed}
+        known = {other.id for other in blockers}
+        others = (state.proposals[id_] for id_ in state.open if id_ in awaited_ids)
+        candidates = [*others, *(other for other in holding if needed.intersection(other.holds))]
+        blockers += {other.id: other for other in candidates if other.id not in known}.values()
+    return needed
 
 
 def _waits(proposal: Proposal) -> tuple[str, ...]:
@@ -98,8 +149,13 @@ def _waits(proposal: Proposal) -> tuple[str, ...]:
 
 def _awaited(state: RunState) -> set[str]:
     """All that must run before the open proposals are applied. Those of others count, or two could block each other."""
+    return _needed_for(state, (node for id_ in state.open for node in _waits(state.proposals[id_])))
+
+
+def _needed_for(state: RunState, nodes: Iterable[str]) -> set[str]:
+    """Some nodes, and all that must run before them."""
     dag = state.dag
-    last = {node for id_ in state.open for node in _waits(state.proposals[id_]) if node in dag}
+    last = {node for node in nodes if node in dag}
     awaited = last | dag.above(*last)
     if state.schedule == "waves" and last:
         awaited.update(*dag.waves[: max(map(dag.level, last))])
@@ -108,14 +164,14 @@ def _awaited(state: RunState) -> set[str]:
 
 def with_freed(before: RunState, after: RunState, event: ev.AnyEvent) -> RunState:
     """Queues the nodes again that `event` may have freed from a hold. Those still held are dropped later."""
+    freed = set[str]()
     if isinstance(event, ev.HoldEnded):
-        above = {event.node}
+        freed |= _below(before.dag, {event.node})
     elif type(event) in _FREEING:
-        above = {hold.node for hold in before.holds}
-    else:
-        return after
-    below = before.dag.below(*(node for node in above if node in before.dag))
-    return queued(after, sorted(node for node in below if _is_idle(after, node)))
+        freed |= _below(before.dag, {hold.node for hold in before.holds})
+    if type(event) in _FREEING_FROM_CHANGE:
+        freed.update(node for proposal in _holding_changes(before) for node in proposal.holds)
+    return queued(after, sorted(node for node in freed if _is_idle(after, node))) if freed else after
 
 
 def _is_idle(state: RunState, node: str) -> bool:

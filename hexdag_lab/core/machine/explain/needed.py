@@ -61,7 +61,7 @@ def _short(name: str) -> str:
 def needed_for(state: RunState, proposal: Proposal, viewer: str = "") -> Needed:
     """Return the voters whose yes a proposal waits for."""
     electorate = proposal.electorate
-    if proposal.terminal or electorate is None:
+    if proposal.terminal or electorate is None or state.is_suspended(proposal):
         return Needed()
     policy = state.policy_for(proposal)
     missing = proposal.tally(policy, state.at, viewer).needs

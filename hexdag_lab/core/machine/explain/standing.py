@@ -10,7 +10,7 @@ from hexdag_lab.core.base.wording import (
     span,
 )
 from hexdag_lab.core.dag.conflict import Conflict
-from hexdag_lab.core.machine.proposals.apply_proposal import waiting
+from hexdag_lab.core.machine.proposals.apply_proposal import lacks_only_additions, waiting
 from hexdag_lab.core.machine.proposals.impact import reaches_further
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.steps.unmarked_tools import describe_unmarked
@@ -34,6 +34,11 @@ def standing(state: RunState, proposal: Proposal, viewer: str = "") -> tuple[str
     """Notes on a proposal's progress: a repeated vote, what it waits for, how newer versions affect it, and which
     changes voters request."""
     notes = []
+    if state.is_suspended(proposal):
+        edits = [id_ for id_ in proposal.edited_by if id_ in state.open]
+        notes.append(f"suspended until its edit {first_few(edits, 3)} is decided")
+    if proposal.edits:
+        notes.append(f"an edit of {proposal.edits}, which is superseded if this is applied")
     if proposal.state is ProposalState.OPEN and proposal.why:
         notes.append(f"needs a new vote, earlier ballots no longer count: {clean(proposal.why, 200)}")
     if held := waiting(state, proposal):
@@ -199,6 +204,8 @@ def _revalidated(state: RunState, proposal: Proposal) -> str:
     if rebased.empty:
         return f"already applied in v{state.version}"
     if rebased.digest != proposal.changeset.digest:
+        if lacks_only_additions(rebased, proposal.changeset):
+            return f"v{state.version} has a part of it already, which does not run twice"
         return f"partly applied in v{state.version} already; if approved, the rest needs a new vote"
     if state.queue is not None:  # it has no work to lose
         return ""

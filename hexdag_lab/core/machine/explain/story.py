@@ -326,11 +326,11 @@ def _about_node(event: ev.AnyEvent) -> str:  # noqa: C901
         case ev.ItemsReported():
             return f"{name} has {_items_told(event.report)}"
         case ev.HoldBegan():
-            return f"the nodes below {event.node} wait for {event.agent}"
+            return f"{_held_nodes(event.node)} wait for {event.agent}"
         case ev.HoldAnswered():
-            return f"the nodes below {event.node} wait for the decision on {event.proposal}"
+            return f"{_held_nodes(event.node)} wait for the decision on {event.proposal}"
         case ev.HoldEnded():
-            return f"the nodes below {event.node} no longer wait for {event.agent}: {event.why}"
+            return f"{_held_nodes(event.node)} no longer wait for {event.agent}: {event.why}"
         case ev.NodeMoving():
             return f"{name} will move to {event.to or 'another worker'} at its next safe point"
         case ev.NodeMoved():
@@ -395,8 +395,8 @@ def _about_proposal(event: ev.AnyEvent) -> str:
             return f"{event.proposal}: {event.answer}"
         case ev.ProposalJudged():
             return f"{event.proposal}: {event.judged}"
-        case ev.ProposalRevised():
-            return f"{event.proposal} needs a new vote: {event.why}"
+        case ev.ProposalRenamed() | ev.ProposalRevised():
+            return _about_refit(event)
         case ev.VersionCommitted():
             what = [f"v{event.version} by {event.by}: {event.changeset.summary}"]
             what += [f"restarts {_names(event.restarted)}"] if event.restarted else []
@@ -405,6 +405,19 @@ def _about_proposal(event: ev.AnyEvent) -> str:
             return ", ".join(what)
     verb = event.kind.removeprefix("Proposal").lower()
     return f"{event.proposal} {verb}" + (f": {event.why}" if isinstance(event, ev._Moved) and event.why else "")
+
+
+def _about_refit(event: ev.ProposalRenamed | ev.ProposalRevised) -> str:
+    if isinstance(event, ev.ProposalRenamed):
+        changes = ", ".join(f"{old} is now {new}" for old, new in event.names.items())
+        return f"in {event.proposal}, {changes}"
+    if event.keeps_effect:
+        return f"{event.proposal} is open again, because {', '.join(event.asks)} has edited it"
+    return f"{event.proposal} needs a new vote: {event.why}"
+
+
+def _held_nodes(node: str) -> str:
+    return f"the nodes below {node}" if node else "all nodes"
 
 
 def _named(node: str | None, names: Collection[str], text: str) -> str:

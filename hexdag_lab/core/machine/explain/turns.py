@@ -9,7 +9,9 @@ from hexdag_lab.core.base.secrets import masked_text
 from hexdag_lab.core.base.wording import first_few, shortened
 from hexdag_lab.core.machine.discussion.events import TurnBegan, TurnEnded
 from hexdag_lab.core.machine.discussion.turns import why_settled
-from hexdag_lab.core.machine.proposals.apply_proposal import missing_votes
+from hexdag_lab.core.machine.proposals.apply_proposal import missing_votes, why_and_check
+from hexdag_lab.core.machine.proposals.conflicts import cause_of
+from hexdag_lab.core.machine.proposals.lost_work import lost_proposals
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.turn import AgentFailure, AgentTurn
 
@@ -49,10 +51,10 @@ def thinking_agents(state: RunState) -> list[str]:
 
 
 def troubles(state: RunState) -> list[str]:
-    """What a run's header says of failed agents, holds that ran out, and a missing plan."""
+    """What a run's header says of lost work, failed agents, holds that ran out, and a missing plan."""
     failures = failed_agents(state)
     if not (state.resting and state.lacks_plan):
-        return [*failures.values(), *lapsed_holds(state)]
+        return [*lost_work(state), *failures.values(), *lapsed_holds(state)]
     named = {turn.agent for turn in state.discussion.turns if turn.state == "failed"}
     why = why_no_plan(state)
     return [why[0].upper() + why[1:], *(text for agent, text in failures.items() if agent not in named)]
@@ -62,6 +64,21 @@ def failed_agents(state: RunState) -> dict[str, str]:
     """A sentence for each agent whose latest vote or proposal has failed."""
     failures = sorted(state.discussion.failures.without(set(_needless_revisers(state))).items())
     return {name: f"{name} failed to {failure.task}: {_quoted(failure.why)}" for name, failure in failures}
+
+
+def lost_work(state: RunState) -> list[str]:
+    """A sentence for each change that was approved, and has never come."""
+    sentences = []
+    for proposal in lost_proposals(state):
+        why, check = why_and_check(proposal)
+        if proposal.conflict is not None:
+            why = cause_of(proposal.conflict, state.proposals.get(proposal.other))
+        fix = "propose it again"
+        if check is not None and check.rule not in ("finished", "frozen-input"):  # `propose_again` reruns such nodes
+            fix = f"{check.fix}, and then {fix}"
+        subject = f"{proposal.id} by {proposal.proposer} ({proposal.action})"
+        sentences.append(safe_line(f"{subject} was approved, but never applied: {_quoted(why)}. If you need it, {fix}"))
+    return sentences
 
 
 def lapsed_holds(state: RunState) -> list[str]:

@@ -17,7 +17,7 @@ from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.machine.budget.budget_requests import paused
 from hexdag_lab.core.machine.execution.attempts import capable, cut_off
 from hexdag_lab.core.machine.execution.concurrency import MAIN, at_work, is_serial, lane_of, limit_of
-from hexdag_lab.core.machine.execution.holds import held_by
+from hexdag_lab.core.machine.execution.holds import held_by, held_for_changes
 from hexdag_lab.core.machine.execution.readiness import current_wave
 from hexdag_lab.core.machine.model_calls.cost_guard import open_holds, why_held
 from hexdag_lab.core.machine.queues.groups import holding_cases
@@ -182,12 +182,20 @@ def _held_by_agent(state: RunState, node: str, rec: NodeRecord) -> str:
     """Says which agent's hold keeps `node` from starting, and what that agent is doing; empty if none does."""
     hold = _holds_by_node(state).get(node) if state.holds and not rec.submitted else None
     if hold is None:
-        return ""
+        change = _changes_by_node(state).get(node) if state.unapplied and not rec.submitted else None
+        return "" if change is None else f"held for {change}, which is approved and will change it"
     undecided = state.undecided(hold)
     doing = _undecided(state, undecided[-1].id) if undecided else "may propose a change"
     if state.discussion.is_revising(hold.proposals):
         doing = "is revising its proposal"
+    if not hold.node:
+        return f"held for the first plan of {hold.agent}, which {doing}"
     return f"held after {hold.node} by {hold.agent}, which {doing}"
+
+
+@last_answer
+def _changes_by_node(state: RunState) -> dict[str, str]:
+    return held_for_changes(state)
 
 
 @last_answer  # a screen asks for each node

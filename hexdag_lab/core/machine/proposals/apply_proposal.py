@@ -9,11 +9,13 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.conflict import Conflict
 from hexdag_lab.core.dag.structure.levels import reached
 from hexdag_lab.core.machine import effects as ef
 from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.execution.holds import held_for_changes
 from hexdag_lab.core.machine.execution.readiness import current_wave
 from hexdag_lab.core.machine.questions.questions import resume
 from hexdag_lab.core.machine.queues.case_gate import why_person_decides
@@ -31,9 +33,13 @@ from hexdag_lab.core.votes.policies.people import opinion_of
 from hexdag_lab.core.votes.policy import Verdict
 
 from .checks import CHECKS, examine
+from .conflicts import cause_of, next_step, rival_of
+from .generated_names import free_names
 from .impact import busy, reaches_further
+from .late_inputs import with_rerun_risks
 from .other_results import refreshed_by
 from .outcomes import reaches_objective
+from .param_merging import with_merged_params
 
 MOVED = "hexdag_lab"  #: who decided, if no person had to: the graph had changed, or a budget was raised
 
@@ -48,6 +54,22 @@ def waits_of(state: RunState, proposal: Proposal) -> tuple[str, ...]:
     else:
         names = [proposal.apply_from.partition(":")[2]]
     return tuple(n for n in names if n in state.nodes and state.nodes[n].state not in SETTLED)
+
+
+def approve(step: Step, proposal: Proposal, why: str) -> None:
+    """Record a proposal's approval. If it has to wait, the nodes that it touches wait with it."""
+    state = step.state
+    waits = waits_of(state, proposal)
+    change = proposal.changeset
+    touched = (name for name in change.touches if name in state.dag and name not in change.handling)
+    holds = tuple(touched) if waits else ()
+    step.emit(ev.ProposalApproved, proposal=proposal.id, why=why, by=voters(proposal), waits=waits, holds=holds)
+    if not holds:
+        return
+    # The pool would start what was submitted ahead. A node with side effects may have begun, and must not begin twice.
+    held = held_for_changes(step.state)
+    submitted = [name for name in holds if name in held and state.nodes[name].submitted and not busy(state, name)]
+    step.take_back([name for name in submitted if not state.dag.nodes[name].effects], f"{proposal.id} will change it")
 
 
 def waiting(state: RunState, proposal: Proposal) -> tuple[str, ...]:
@@ -87,28 +109,72 @@ def deciders(proposal: Proposal) -> str:
     return proposal.decided_by
 
 
+def refit(step: Step, proposal: Proposal, by: str) -> Changeset | None:
+    """Return an open change as it applies to the latest version; None if this has ended it, or restarted its vote."""
+    if names := free_names(step.state, proposal):
+        step.emit(ev.ProposalRenamed, proposal=proposal.id, names=FrozenDict(names))
+        proposal = step.state.proposals[proposal.id]
+    merged = with_merged_params(step.state, proposal, step.takes)
+    rebased = merged.rebase(step.state.dag)
+    if isinstance(rebased, Conflict):
+        conflict(step, proposal, rebased, by)
+    elif rebased.empty:
+        end(step, ev.ProposalSuperseded, proposal.id, "already applied", by)
+    elif merged is not proposal.changeset:
+        nodes = ", ".join(name for name in merged.changed if merged.nodes[name] != proposal.changeset.nodes[name])
+        why = f"v{step.state.version} has other parameters for {nodes}, and it keeps them"
+        _restart_vote(step, proposal, rebased, why, is_merged=True)
+    else:
+        return rebased
+    return None
+
+
+def lacks_only_additions(rebased: Changeset, voted: Changeset) -> bool:
+    """Whether a rebase has dropped nothing but new nodes and edges. The ballots then stand: the work is the same."""
+    nodes = (node for name, node in voted.nodes.items() if name not in rebased.nodes)
+    edges = (edge for ends, edge in voted.edges.items() if ends not in rebased.edges)
+    return all(node.old is None for node in nodes) and all(edge.old is None for edge in edges)
+
+
 def apply_change(step: Step, id_: str, by: str) -> None:
     """Apply an approved change of the graph if its effect is still the one that was approved."""
+    rebased = refit(step, step.state.proposals[id_], by)
+    if rebased is None:
+        return None
     proposal = step.state.proposals[id_]
-    rebased = proposal.changeset.rebase(step.state.dag)
-    if isinstance(rebased, Conflict):
-        return conflict(step, proposal, rebased, by)
-    if rebased.empty:
-        return end(step, ev.ProposalSuperseded, id_, "already applied", by)
-    assert proposal.effect is not None
+    if lacks_only_additions(rebased, proposal.changeset):
+        proposal = replace(proposal, changeset=rebased)
     effect, checks = examine(step.state, rebased, id_, step.at, proposal)
     broken = [check for check in checks if not check.ok]
     if broken:
         return reject_since_vote(step, id_, broken[0])
     why, whose = _needs_new_vote(step, proposal, rebased, effect)
     if why:
-        effect, _ = examine(step.state, rebased, id_, step.at)
-        effect = replace(effect, asked=proposal.effect.asked + 1)
-        step.emit(ev.ProposalRevised, proposal=id_, changeset=rebased, effect=effect, why=why, asks=whose)
-        step.effects += missing_votes(step.state.proposals[id_])
-        return None
+        return _restart_vote(step, proposal, rebased, why, asks=whose)
     _commit_version(step, proposal, rebased, effect, by)
     return None
+
+
+def _restart_vote(
+    step: Step, proposal: Proposal, rebased: Changeset, why: str, *, asks: tuple[str, ...] = (), is_merged: bool = False
+) -> None:
+    """Put a change to the vote again, with the effect that it has now. `asks`: only these voters, if any are named."""
+    assert proposal.effect is not None
+    assert proposal.electorate is not None
+    effect, _ = examine(step.state, rebased, proposal.id, step.at)
+    electorate = with_rerun_risks(step.state, proposal, effect, proposal.electorate)
+    step.emit(
+        ev.ProposalRevised,
+        proposal=proposal.id,
+        changeset=rebased,
+        effect=replace(effect, asked=proposal.effect.asked + 1),
+        why=why,
+        asks=asks,
+        is_merged=is_merged,
+        repeated=electorate.repeated,
+        often_rerun=electorate.often_rerun,
+    )
+    step.effects += missing_votes(step.state.proposals[proposal.id])
 
 
 def _needs_new_vote(step: Step, proposal: Proposal, rebased: Changeset, effect: Effect) -> tuple[str, tuple[str, ...]]:
@@ -125,7 +191,22 @@ def _needs_new_vote(step: Step, proposal: Proposal, rebased: Changeset, effect: 
         referred = replace(proposal.electorate, needs_person=why)
         if opinion_of(step.state.policy, proposal.cast(), referred, step.at).verdict not in (Verdict.YES, Verdict.NONE):
             return why, ()
-    return asked_again(proposal, rebased, effect)
+    why, whose = asked_again(proposal, rebased, effect)
+    return (why, whose) if why else _needs_person_now(step, proposal, effect)
+
+
+def _needs_person_now(step: Step, proposal: Proposal, effect: Effect) -> tuple[str, tuple[str, ...]]:
+    """Why people have to vote on reruns that have come since the vote, and their names. Agents' ballots stand."""
+    voted = proposal.electorate
+    assert voted is not None
+    electorate = with_rerun_risks(step.state, proposal, effect, voted)
+    people = tuple(seat.id for seat in voted.seats if seat.human)
+    if unseen := [name for name in electorate.repeated if name not in voted.repeated]:
+        return f"{', '.join(unseen)} would now run again, and has side effects or was set by hand", people
+    has_yes = any(ballot.choice is Choice.APPROVE for ballot in proposal.ballots_of_people)
+    if electorate.often_rerun and not voted.often_rerun and not has_yes:
+        return f"{proposal.proposer} has made {', '.join(electorate.often_rerun)} run again three times", people
+    return "", ()
 
 
 def reject_since_vote(step: Step, id_: str, broken: Check) -> None:
@@ -146,6 +227,7 @@ def _commit_version(step: Step, proposal: Proposal, rebased: Changeset, effect: 
     """Applies an approved change as the next version of the graph, and resumes whatever waited for it."""
     assert proposal.effect is not None
     has_moved_on = effect.verbs() != proposal.effect.verbs() or effect.not_undone != proposal.effect.not_undone
+    has_moved_on = has_moved_on or effect.reopened != proposal.effect.reopened
     step.emit(
         ev.ProposalApplied,
         proposal=proposal.id,
@@ -188,25 +270,18 @@ def _make_room(step: Step, rebased: Changeset, effect: Effect) -> None:
 
 def conflict(step: Step, proposal: Proposal, found: Conflict, by: str) -> None:
     """Ends a proposal that conflicts with the graph, and tells the authors of both changes."""
-    other = _quicker(step.state, proposal, found)
-    told = sorted({proposal.by, *([step.state.proposals[other].by] if other else ())})
+    rival = rival_of(step.state, proposal, found)
+    told = {proposal.by} if rival is None else {proposal.by, rival.by}
     step.emit(
-        ev.ProposalConflicted, proposal=proposal.id, why=str(found), by=by, conflict=found, other=other,
-        told=tuple(told),
-    )  # fmt: skip
+        ev.ProposalConflicted,
+        proposal=proposal.id,
+        why=f"{cause_of(found, rival)}. {next_step(step.state, proposal)}",
+        by=by,
+        conflict=found,
+        other="" if rival is None else rival.id,
+        told=tuple(sorted(told)),
+    )
     resume(step, proposal.id, ProposalState.CONFLICTED)
-
-
-def _quicker(state: RunState, proposal: Proposal, found: Conflict) -> str:
-    """The applied proposal that caused a conflict: the latest one that touched the same nodes or edges."""
-    names = {name for key in found.keys for name in key.split(" -> ")}
-    for version in reversed(state.versions):
-        if version.number <= proposal.base or version.proposal is None:
-            break
-        change = state.proposals[version.proposal].changeset
-        if names & set(change.nodes) or any(names.issuperset(edge) for edge in change.edges):
-            return version.proposal
-    return ""
 
 
 def end(step: Step, kind: type, id_: str, why: str, by: str, **more: str | int | Check) -> None:

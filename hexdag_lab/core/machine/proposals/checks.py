@@ -12,6 +12,7 @@ from hexdag_lab.core.dag.catalog import has_plain_params, key_of, least_cost
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.dag import unbound_params
 from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.dag.renaming import nameless_digest
 from hexdag_lab.core.dag.stages import split_graph
 from hexdag_lab.core.machine.budget.item_limit import refusal_of_maps
 from hexdag_lab.core.machine.budget.limits import changed, counts_dollars, wanted
@@ -196,19 +197,28 @@ def _same_plan(state: RunState, proposal: Proposal) -> Proposal | None:
     for old in state.proposals.values():
         if old.by != proposal.by or not (old.changes_graph and proposal.changes_graph):
             continue
-        voted_down = old.state is ProposalState.REJECTED and old.decided_by != CHECKS
+        voted_down = bool(old.edited_by) or (old.state is ProposalState.REJECTED and old.decided_by != CHECKS)
+        voted_down = voted_down and old.state is not ProposalState.APPLIED
         undecided = not old.terminal and old.by != EXECUTOR  # it speaks for many nodes, which may think alike
         repeats = old.state is ProposalState.APPLIED and not (nodes or edges)
         if not (voted_down or undecided or repeats):
             continue
         if is_revision and voted_down and _is_sent_back(old):
             continue  # the person may prefer it to nothing, so held nodes must not go on without their word
-        same = set(old.changeset.nodes) == nodes and set(old.changeset.edges) == edges
-        if same and old.changeset.digest == proposal.changeset.digest:
+        if _is_same_change(old.changeset, proposal.changeset):
             absences += 1
             if absences > MAX_REPEATS or not failed_for_absence(state, old):
                 return old
     return None
+
+
+def _is_same_change(old: Changeset, new: Changeset) -> bool:
+    """Whether two changes are equal, apart from the names that the lab has generated."""
+    if (len(old.nodes), len(old.edges)) != (len(new.nodes), len(new.edges)):
+        return False
+    if old.nodes.keys() == new.nodes.keys() and old.digest == new.digest:
+        return True
+    return bool(old.intent.generated and new.intent.generated) and nameless_digest(old) == nameless_digest(new)
 
 
 def _is_sent_back(proposal: Proposal) -> bool:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from fractions import Fraction
 
-from hexdag_lab.core.dag.catalog import HIGH, Listed, operation_of
+from hexdag_lab.core.dag.catalog import HIGH, operation_of
 from hexdag_lab.core.dag.code.source.text_nodes import is_text
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.studies.opening import extended_terms
@@ -18,6 +18,7 @@ from hexdag_lab.core.votes.policy import Electorate, Verdict
 from hexdag_lab.core.votes.trust import Earned
 
 from .deciders import rule_keepers
+from .late_inputs import has_side_effects, with_rerun_risks
 from .other_results import reverted
 from .outcomes import trust_now
 
@@ -95,6 +96,8 @@ def electorate_of_change(state: RunState, proposal: Proposal) -> Electorate:
         measured=proposal.evidence is not None,
         fixes_file=proposal.fix is not None,
     )
+    if effect is not None:
+        electorate = with_rerun_risks(state, proposal, effect, electorate)
     if state.queue is not None:
         electorate = _for_queue(state, proposal, electorate)
     return electorate if proposal.evidence is None else _with_authors(state, electorate, proposal.evidence.authors)
@@ -171,7 +174,7 @@ def _risky(state: RunState, proposal: Proposal) -> tuple[str, ...]:
     names = {name for name, spec in new.items() if is_text(spec) or operation_of(risky, spec) is not None}
     names |= {name for name, spec in new.items() if spec.code.has_new_prompt}  # its author has read strangers' text
     if proposer is not None and proposer.plans:
-        names |= _repeated_effects(state, proposal, risky)
+        names |= _repeated_effects(state, proposal)
     return tuple(sorted(names.union(proposal.changeset.repeats_actions)))
 
 
@@ -182,11 +185,10 @@ def _gets_only_prompts(state: RunState, proposal: Proposal, name: str) -> bool:
     return has_only_new_prompts(state.dag.nodes.get(name), change.new_specs[name])
 
 
-def _repeated_effects(state: RunState, proposal: Proposal, risky: dict[str, Listed]) -> set[str]:
+def _repeated_effects(state: RunState, proposal: Proposal) -> set[str]:
     """The nodes with side effects or a high risk that a change may run for a second time."""
     change = proposal.changeset
-    acting = {name for name, spec in state.dag.nodes.items() if spec.effects or name in state.steps.actors}
-    acting |= {name for name, spec in state.dag.nodes.items() if operation_of(risky, spec) is not None}
+    acting = {name for name in state.dag.entries if has_side_effects(state, name)}
     begun = {name for name in acting if state.nodes[name].started or state.nodes[name].result is not None}
     verbs = {} if proposal.effect is None else proposal.effect.verbs()
     again = {name for name in begun if verbs.get(name, "cancel") != "cancel"}

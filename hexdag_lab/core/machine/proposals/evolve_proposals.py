@@ -8,6 +8,7 @@ from dataclasses import replace as _replace
 from typing import Any
 
 from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.dag.renaming import renamed
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.discussion.evolve_turns import without_failure
 from hexdag_lab.core.machine.state import RunState
@@ -33,6 +34,9 @@ def proposal_made(state: RunState, e: ev.ProposalMade) -> RunState:
     elif numbered := _NUMBERED.fullmatch(proposal.id):
         own = (*state.numbered.get(numbered[1], ()), (int(numbered[2]), proposal.id))
         state = state._replace(numbered=state.numbered.set(numbered[1], own))
+    if proposal.edits:
+        edited_by = (*state.proposals[proposal.edits].edited_by, proposal.id)
+        state = _with_proposal(state, proposal.edits, edited_by=edited_by)
     electorate = proposal.electorate
     if proposal.call is None or electorate is None or deadline_of(state.policy_for(proposal), electorate) is not None:
         state = state._replace(timed=state.timed | {proposal.id})
@@ -51,10 +55,13 @@ def moved(to: ProposalState) -> Callable[[RunState, Any], RunState]:
         match e:
             case ev.ProposalApplied():
                 changes["version"] = e.version or None
+                state = state._replace(unapplied=tuple(id_ for id_ in state.unapplied if id_ != e.proposal))
                 if (effect := e.effect or state.proposals[e.proposal].effect) is not None and e.lost is not None:
                     changes["effect"] = _replace(effect, lost=e.lost)
             case ev.ProposalApproved():
-                changes |= {"approved": e.seq, "waits": e.waits}
+                changes |= {"approved": e.seq, "waits": e.waits, "holds": e.holds}
+                if state.proposals[e.proposal].changes_graph and e.proposal not in state.unapplied:
+                    state = state._replace(unapplied=(*state.unapplied, e.proposal))
             case ev.ProposalRejected():
                 changes |= {"broken": e.broken, "broken_cases": e.broken_cases}
             case ev.ProposalConflicted():
@@ -73,20 +80,45 @@ def moved(to: ProposalState) -> Callable[[RunState, Any], RunState]:
 def revised(state: RunState, e: ev.ProposalRevised) -> RunState:
     """Another effect is another question: all ballots are cast again, and the deadline starts again."""
     old = state.proposals[e.proposal]
+    if e.keeps_effect:
+        return _with_proposal(state, e.proposal, state=ProposalState.OPEN, why=e.why, approved=0, waits=())
     electorate = old.electorate and _replace(
         old.electorate,
         opened_at=e.at,
         cost=e.effect.cost,
         touches=e.changeset.touches,
         rule_changes=len(state.earlier_rules),
+        repeated=e.repeated,
+        often_rerun=e.often_rerun,
     )
     kept = tuple(ballot for ballot in old.ballots if e.asks and ballot.voter not in e.asks)
     voided = tuple(ballot.voter for ballot in old.ballots if ballot.present and ballot not in kept)
-    return _with_proposal(
+    state = _with_proposal(
         state, e.proposal, changeset=e.changeset, effect=e.effect, why=e.why, ballots=kept, state=ProposalState.OPEN,
         electorate=electorate, checked=state.version, approved=0, waits=(), first=old.first or old.changeset,
         voided=old.voided + voided,
     )  # fmt: skip
+    return _with_proposal(state, e.proposal, base=state.version, first=None) if e.is_merged else state
+
+
+def proposal_renamed(state: RunState, e: ev.ProposalRenamed) -> RunState:
+    old = state.proposals[e.proposal]
+    assert old.effect is not None
+    assert old.electorate is not None
+
+    def new_names(names: tuple[str, ...]) -> tuple[str, ...]:
+        return tuple(sorted(e.names.get(name, name) for name in names))
+
+    return _with_proposal(
+        state,
+        e.proposal,
+        changeset=renamed(old.changeset, e.names),
+        sent=old.sent or old.changeset,
+        effect=_replace(old.effect, start=new_names(old.effect.start)),
+        electorate=_replace(
+            old.electorate, touches=new_names(old.electorate.touches), risky=new_names(old.electorate.risky)
+        ),
+    )
 
 
 def ballot_cast(state: RunState, e: ev.BallotCast) -> RunState:
@@ -219,6 +251,7 @@ PROPOSALS: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.ProposalConflicted: moved(ProposalState.CONFLICTED),
     ev.ProposalSuperseded: moved(ProposalState.SUPERSEDED),
     ev.ProposalRevised: revised,
+    ev.ProposalRenamed: proposal_renamed,
     ev.BallotCast: ballot_cast,
     ev.AdviceGiven: advice_given,
     ev.VoterAdded: voter_added,

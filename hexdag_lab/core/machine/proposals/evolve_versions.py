@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
 
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.wording import first_few
@@ -28,6 +29,7 @@ from hexdag_lab.core.runs.value import ValueRef
 
 def version_committed(state: RunState, e: ev.VersionCommitted) -> RunState:
     """Applies a changeset to the state: removes, adds and resets nodes, sets given results, and adds the version."""
+    state = _with_applied_change(state, e)
     dag = state.dag.apply(e.changeset).numbered(e.version)
     nodes, gone, outstanding = state.nodes, state.gone, state.outstanding
     left = state.left + len(e.changeset.added)
@@ -51,6 +53,7 @@ def version_committed(state: RunState, e: ev.VersionCommitted) -> RunState:
         asked = name in e.changeset.results and not rec.why_stale and not dag.dependencies(name) & reopened
         fresh = fresh._replace(reuse=made_again(rec.reuse) if asked else Reuse(made=rec.reuse.made), place="")
         fresh = fresh._replace(items=_items_kept(name, rec, e, is_asked=asked))
+        fresh = fresh._replace(had_result=rec.had_result or rec.state is NodeState.SUCCEEDED)
         nodes = nodes.set(name, fresh._replace(saved=None, waits_for="", decision=None, failure=None))
     for name in e.changeset.changed:
         if name not in reopened and nodes[name].state in (NodeState.WAITING, NodeState.READY, NodeState.BLOCKED):
@@ -88,6 +91,18 @@ def version_committed(state: RunState, e: ev.VersionCommitted) -> RunState:
     state = recounted(state, with_downs(dag, touched))
     state = counted_in(state, [name for name in e.changeset.changed if state.nodes[name].submitted])
     return state._replace(wave=min(state.wave, current_wave(state._replace(wave=0)))) if state.wave else state
+
+
+def _with_applied_change(state: RunState, e: ev.VersionCommitted) -> RunState:
+    """Leaves a proposal only what its version has really changed, without the nodes that another one added first."""
+    proposal = state.proposals.get(e.proposal)
+    if proposal is None:
+        return state
+    voted = proposal.changeset
+    if (len(voted.nodes), len(voted.edges)) == (len(e.changeset.nodes), len(e.changeset.edges)):
+        return state
+    proposal = replace(proposal, changeset=e.changeset, first=proposal.first or voted)
+    return state._replace(proposals=state.proposals.set(proposal.id, proposal))
 
 
 def _items_kept(name: str, rec: NodeRecord, e: ev.VersionCommitted, *, is_asked: bool) -> ItemRecord:

@@ -14,7 +14,7 @@ from hexdag_lab.core.machine.queues.table import is_source
 from hexdag_lab.core.machine.state import AgentHold, RunState
 from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.runs.run import SETTLED
-from hexdag_lab.core.votes.agent import ANSWER_SECONDS, Seat
+from hexdag_lab.core.votes.agent import ANSWER_SECONDS, FIRST_PLAN, Seat
 
 
 def begin_holds(step: Step) -> None:
@@ -28,6 +28,14 @@ def begin_holds(step: Step) -> None:
             if event.node and holds_after(seat, event.kind, event.node) and event.node in step.state.nodes:
                 about = {"node": event.node, "version": step.state.version, "event": event.seq}
                 step.emit(ev.HoldBegan, agent=seat.id, seconds=seat.seconds or ANSWER_SECONDS, **about)
+
+
+def hold_for_plans(step: Step) -> None:
+    """Make a new run's graph wait for the first plan of each planner with `holds=True`."""
+    state = step.state
+    for turn in state.discussion.open:
+        if FIRST_PLAN in state.seats[turn.agent].holds and len(state.dag):
+            step.emit(ev.HoldBegan, node="", version=state.version, agent=turn.agent, event=turn.id, seconds=0.0)
 
 
 def take_back_ahead(step: Step, seat: Seat) -> None:
@@ -45,7 +53,8 @@ def note_answer(step: Step, m: ms.Propose) -> None:
     for hold in step.state.holds:
         is_cause = m.cause in ("", hold.node) or hold.event in m.answers
         is_for_event = is_cause and not m.turn and not step.state.has_seen(hold)
-        if hold.agent == m.by and (is_for_event or m.in_reply_to in hold.proposals):
+        is_own_answer = hold.agent == m.by and (is_for_event if hold.node else m.turn == hold.event)
+        if is_own_answer or m.in_reply_to in hold.proposals or m.edits in hold.proposals:
             step.emit(ev.HoldAnswered, proposal=m.id, **_about(step.state, hold))
 
 
@@ -88,17 +97,19 @@ def _why_over(step: Step, hold: AgentHold) -> str:
     state = step.state
     if hold.agent not in state.seats:
         return "it was removed"
-    if hold.node not in state.nodes:
+    if hold.node and hold.node not in state.nodes:
         return f"{hold.node} was removed"
     if not state.seats[hold.agent].holds:
         return "it was added again without holds"
     if state.is_under_review(hold):
         return ""
-    if hold.agent in state.hooks and not state.has_seen(hold):
+    if (hold.agent in state.hooks or not hold.node) and not state.has_seen(hold):
         return ""
     if hold.proposals:
         last = state.proposals[hold.proposals[-1]]
         return f"{last.id} is {last.state}"
+    if not hold.node:
+        return "it has no plan"
     if hold.agent not in state.hooks:
         return "it is no longer called"
     has_failed = any(isinstance(event, ev.HooksSeen) and event.failure for event in step.events)

@@ -41,7 +41,7 @@ def effect_of(state: RunState, rebased: Changeset, made: Plan, seed: str, at: fl
     return Effect(
         kept, made.start, made.restart, made.cancel, made.rerun, made.losses, _cost(state, rebased, made),
         estimate.work[0], lost(state, made, at), (len(state.dag.waves), len(target.waves)), estimate,
-        not_undone=actions_not_undone(state, rebased),
+        not_undone=actions_not_undone(state, rebased), reopened=made.reopened,
     )  # fmt: skip
 
 
@@ -55,7 +55,7 @@ def effect_now(state: RunState, rebased: Changeset, made: Plan, proposal: Propos
     )
     same = current_effect == voted and state.measured < proposal.electorate.opened_at
     current_effect = replace(current_effect, lost=lost(state, made, at), cost=_cost(state, rebased, made))
-    current_effect = replace(current_effect, not_undone=actions_not_undone(state, rebased))
+    current_effect = replace(current_effect, not_undone=actions_not_undone(state, rebased), reopened=made.reopened)
     if voted.estimate is None or same:
         return current_effect  # nothing that the estimate rests on has changed
     gained, _ = gains(state, rebased, made)

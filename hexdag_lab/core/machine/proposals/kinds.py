@@ -33,6 +33,7 @@ from .apply_proposal import apply_change, reject_since_vote, relieve, voters, wa
 from .checks import cap_checks, examine
 from .deciders import rule_checks, say_changes, who_loses_a_say
 from .electorate import electorate_of_change, electorate_of_increase, electorate_of_rules, plain_electorate
+from .precedence import winner
 from .tool_voters import electorate_of_call
 
 
@@ -223,5 +224,5 @@ def checked(state: RunState, proposal: Proposal, proposer: Seat | None) -> Propo
 def land(step: Step) -> None:
     """Apply all approved proposals that need not wait any longer, in the order of their approvals."""
     while ready := [p for id_ in step.state.approved if not waiting(step.state, p := step.state.proposals[id_])]:
-        first = min(ready, key=lambda p: p.approved)
+        first = winner(step.state, min(ready, key=lambda p: p.approved), ready)
         rules_for(first).apply(step, voters(first))

@@ -104,12 +104,16 @@ def with_late_reruns(state: RunState, change: Changeset) -> Changeset:
     late = {
         name: replace(how, finished="rerun")
         for name, how in sorted(handling.items())
-        if how.finished == "refuse" and state.nodes[name].state is NodeState.SUCCEEDED
+        if how.finished == "refuse" and _has_run(state.nodes[name])
     }
     repeated = {*late, *state.dag.below(*late)}
     if not late or any(state.dag.nodes[name].effects or name in state.steps.actors for name in repeated):
         return change
     return replace(change, handling=FrozenDict({**change.handling, **late}))
+
+
+def _has_run(rec: NodeRecord) -> bool:
+    return rec.state is NodeState.SUCCEEDED or (rec.had_result and rec.is_under_way)
 
 
 def stale(state: RunState) -> dict[str, str]:
@@ -160,7 +164,7 @@ def reverted(state: RunState, number: int) -> Changeset:
         if name in state.nodes
     }
     change = replace(change, handling=FrozenDict(handling)).with_results({**results, **dict.fromkeys(sorted(again))})
-    return _without_old_poll(state, change)
+    return _without_old_poll(state, change).with_intent(is_revert=True)
 
 
 def _without_old_poll(state: RunState, change: Changeset) -> Changeset:

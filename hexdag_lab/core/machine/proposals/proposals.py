@@ -11,6 +11,8 @@ from dataclasses import fields, replace
 from hexdag_lab.core.base.errors import AlreadyDecided, NotAllowed, Refused, StaleBase
 from hexdag_lab.core.base.limits import large_graph, long_reason, many_open
 from hexdag_lab.core.base.titles import unfit_title
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.renaming import renamed
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.budget.limits import counts_dollars
@@ -39,6 +41,7 @@ from .advice import may_advise, record_advice, with_reviews
 from .agent_suspension import suspend
 from .apply_proposal import (
     MOVED,
+    approve,
     conflict,
     deciders,
     end,
@@ -47,15 +50,20 @@ from .apply_proposal import (
     voters,
     voters_for,
     waiting,
-    waits_of,
     why_and_check,
 )
 from .checks import CHECKS, landing_check
+from .conflicts import reused_name
 from .deciders import rule_checks
+from .edits import object_to_original, refusal_of_edit
 from .electorate import may_join, may_vote
+from .generated_names import free_names
 from .holding import note_answer
 from .kinds import checked, rules_for
+from .lineage import turn_of
 from .other_results import forged
+from .param_merging import with_merged_params
+from .precedence import winner
 from .renewal import renewal, renewal_id, with_renewal
 from .tool_voters import callers_of, latest_request, refer_if_needed
 
@@ -91,16 +99,21 @@ def propose(step: Step, m: ms.Propose) -> None:
         raises=m.raises, in_reply_to=m.in_reply_to, depth=_depth(state, m), checked=state.version,
         proof=m.proof, steers=m.steers, idle_at=state.version if idle else 0, notebook=m.notebook, node=m.node,
         fix=m.fix, portable=m.portable, in_dollars=m.raises is not None and counts_dollars(state),
-        shown_cases=cases_shown_to(state, m.by), back_to=m.back_to, title=m.title,
+        shown_cases=cases_shown_to(state, m.by), back_to=m.back_to, title=m.title, edits=m.edits,
     )  # fmt: skip
     ended = m.steers is None and (idle or state.ending is not None)
     wakes = not seat.human and (ended or m.cause == REST)
     if (turn := state.discussion.open_turn(m.turn, m.by)) is not None:
         wakes = _wakes_in_turn(state, turn)
-    _check_and_open(step, proposal, seat, wakes)
+    if m.in_reply_to:  # the revision of an edit is an edit too
+        proposal = replace(proposal, edits=state.proposals[m.in_reply_to].edits)
+    proposal = replace(proposal, changeset=_with_intent(state, proposal, seat, turn))
+    _check_and_open(step, proposal, seat, wakes, turn)
     if turn is not None:
         step.emit(ev.TurnEnded, agent=m.by, turn=turn.id, state="proposed", proposed=m.id)
     note_answer(step, m)
+    if m.edits:
+        object_to_original(step, m, step.state.proposals[m.edits])
     if m.in_reply_to and step.state.proposals[m.id].state in _STANDS:
         _take_place(step, m.in_reply_to, m.id, m.by)
     step.reply(m.id)
@@ -109,8 +122,25 @@ def propose(step: Step, m: ms.Propose) -> None:
 
 def _wakes_in_turn(state: RunState, turn: AgentTurn) -> bool:
     """An agent that was asked does not restart the run on its own, unless it revises a proposal that did."""
-    electorate = state.proposals[turn.proposal].electorate if turn.proposal else None
-    return electorate is not None and electorate.wakes
+    earlier = state.proposals.get(turn.proposal)
+    if earlier is None:
+        return False
+    if earlier.electorate is not None:
+        return earlier.electorate.wakes
+    earlier_turn = turn_of(state, earlier)  # it conflicted at once, so it never had voters
+    return bool(earlier.idle_at) if earlier_turn is None else _wakes_in_turn(state, earlier_turn)
+
+
+def _with_intent(state: RunState, proposal: Proposal, seat: Seat, turn: AgentTurn | None) -> Changeset:
+    """Return a new proposal's change with what follows from who proposes it, and on which occasion."""
+    change = proposal.changeset
+    if change.edges and not seat.human:
+        change = change.with_intent(reruns_targets=True)
+    earlier = state.proposals.get(proposal.in_reply_to)
+    answers_message = turn is not None and turn.occasion == "message"
+    if change.intent.generated and (answers_message or (earlier and earlier.changeset.intent.is_requested)):
+        change = change.with_intent(is_requested=True)
+    return change
 
 
 def propose_finding(step: Step, m: ms.ProposeFinding) -> None:
@@ -189,6 +219,8 @@ def _unfit(state: RunState, m: ms.Propose) -> Refused | None:
     where = landing_check(state, m.apply_from)
     if where is not None:
         return Refused(where.message, rule=where.rule, fix=where.fix)
+    if m.edits and (refused := refusal_of_edit(state, m)) is not None:
+        return refused
     if m.in_reply_to:
         old = state.proposals.get(m.in_reply_to)
         if old is None:
@@ -268,7 +300,7 @@ def _take_place(step: Step, old: str, new: str, by: str) -> None:
 
 def _is_said_again(m: ms.Propose, proposal: Proposal) -> bool:
     """Whether this message created the proposal. Parts that the graph already had are not in the proposal any more."""
-    said, kept = m.changeset, proposal.changeset
+    said, kept = m.changeset, proposal.sent or proposal.changeset
     nodes = all(said.nodes.get(name) == change for name, change in kept.nodes.items())
     edges = all(said.edges.get(edge) == change for edge, change in kept.edges.items())
     same = nodes and edges and said.handling == kept.handling
@@ -289,14 +321,25 @@ def _may(state: RunState, who: str, what: str) -> Seat | NotAllowed:
     return seat
 
 
-def _check_and_open(step: Step, proposal: Proposal, seat: Seat, wakes: bool) -> None:
-    found = checked(step.state, proposal, seat)
+def _check_and_open(step: Step, proposal: Proposal, seat: Seat, wakes: bool, turn: AgentTurn | None = None) -> None:
+    fitted = _fitted(step, proposal, turn)
+    found = reused_name(step.state, fitted) or checked(step.state, fitted, seat)
     if isinstance(found, Proposal):
-        return open_vote(step, replace(found, sent=signatures.sent(proposal, found.changeset)), wakes)
+        return open_vote(step, replace(found, sent=found.sent or signatures.sent(proposal, found.changeset)), wakes)
     step.emit(ev.ProposalMade, proposal=proposal)
     if found is None:
         return end(step, ev.ProposalSuperseded, proposal.id, "already applied", MOVED)
     return conflict(step, proposal, found, MOVED)
+
+
+def _fitted(step: Step, proposal: Proposal, turn: AgentTurn | None) -> Proposal:
+    """Return a new proposal with free names, and with the parameters that others have set since its base."""
+    sent = proposal.changeset
+    named = replace(proposal, changeset=renamed(sent, free_names(step.state, proposal, turn)))
+    merged = with_merged_params(step.state, named, step.takes)
+    if merged is not named.changeset:
+        return replace(proposal, changeset=merged, sent=sent, base=step.state.version)
+    return proposal if merged is sent else replace(named, sent=sent)
 
 
 def open_vote(step: Step, proposal: Proposal, wakes: bool = False) -> None:
@@ -547,7 +590,7 @@ def settle(step: Step, id_: str, at: float | None = None) -> None:
     refer_if_needed(step, step.state.proposals[id_])
     refer_change(step, step.state.proposals[id_])
     proposal = step.state.proposals[id_]
-    if proposal.state is not ProposalState.OPEN or proposal.electorate is None:
+    if proposal.state is not ProposalState.OPEN or proposal.electorate is None or step.state.is_suspended(proposal):
         return
     electorate = proposal.electorate
     for ballot in _silent(step, proposal, electorate, at):
@@ -555,10 +598,9 @@ def settle(step: Step, id_: str, at: float | None = None) -> None:
     proposal = step.state.proposals[id_]
     opinion = opinion_of(step.state.policy_for(proposal), proposal.cast(), electorate, at)
     if opinion.verdict in (Verdict.YES, Verdict.NONE):  # no rule of a policy that binds is no objection
-        waits, by = waits_of(step.state, proposal), voters(proposal)
-        step.emit(ev.ProposalApproved, proposal=id_, why=opinion.text, by=by, waits=waits)
+        approve(step, proposal, opinion.text)
         if not waiting(step.state, step.state.proposals[id_]):
-            rules_for(step.state.proposals[id_]).apply(step, by)
+            rules_for(step.state.proposals[id_]).apply(step, voters(proposal))
     elif opinion.verdict is Verdict.NO and opinion.expired:
         end(step, ev.ProposalExpired, id_, opinion.text, "the deadline")
     elif opinion.verdict is Verdict.NO:
@@ -613,6 +655,20 @@ def withdraw(step: Step, m: ms.Withdraw) -> None:
 
 def deadlines(step: Step) -> None:
     """Decide the proposals whose deadline has passed."""
+    changes = [id_ for id_ in sorted(step.state.timed) if _is_due_change(step, step.state.proposals[id_])]
     for id_ in sorted(step.state.timed):
+        while id_ in changes:
+            due = [step.state.proposals[other] for other in changes]
+            first = winner(step.state, step.state.proposals[id_], due)
+            changes.remove(first.id)
+            if first.id != id_:
+                settle(step, first.id)
         if id_ in step.state.timed:
             settle(step, id_)
+
+
+def _is_due_change(step: Step, proposal: Proposal) -> bool:
+    if not proposal.changes_graph or proposal.state is not ProposalState.OPEN or proposal.electorate is None:
+        return False
+    deadline = deadline_of(step.state.policy_for(proposal), proposal.electorate)
+    return deadline is not None and deadline <= step.at

@@ -28,7 +28,7 @@ def renewal_id(expired: str) -> str:
 
 def has_expired(state: RunState, proposal: Proposal, now: float) -> bool:
     """Whether the deadline has refused a proposal, also if no leader has recorded that yet."""
-    if proposal.state is ProposalState.OPEN:
+    if proposal.state is ProposalState.OPEN and not state.is_suspended(proposal):
         return proposal.tally(state.policy_for(proposal), now).opinion.expired
     return proposal.state is ProposalState.EXPIRED
 

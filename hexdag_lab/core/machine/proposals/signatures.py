@@ -76,6 +76,7 @@ def claims(state: RunState, m: Signable) -> Claims:
         asked |= {"notebook": m.notebook} if m.notebook else {}
         asked |= {"back_to": str(m.back_to)} if m.back_to else {}
         asked |= {"title": m.title} if m.title else {}
+        asked |= {"edits": m.edits} if m.edits else {}
         asked |= {"node": m.node} if m.node else {}
         asked |= {} if m.fix is None else {"fix": hash_of(signable(m.fix)).hex()}
         return {"type": PROPOSAL, **who, "proposal": m.id, "reason": m.reason, "priority": m.priority, **text, **asked}

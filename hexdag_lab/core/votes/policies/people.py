@@ -124,6 +124,10 @@ class PersonForRisk(WrappingPolicy):
         why = "this run has finished; the change would restart it"
         if electorate.needs_person:
             why = electorate.needs_person
+        if electorate.often_rerun:
+            why = f"{electorate.proposer} has made {', '.join(electorate.often_rerun)} run again three times"
+        if electorate.repeated:
+            why = f"{', '.join(electorate.repeated)} would run again, and has side effects or was set by hand"
         if electorate.risky:
             what = "an agent has changed a prompt" if electorate.risky == electorate.new_prompts else "high risk"
             why = f"{', '.join(electorate.risky)}: {what}"
@@ -214,6 +218,8 @@ def deadline_of(policy: Policy, electorate: Electorate, after: float = -inf) -> 
 
 def _needs_person(electorate: Electorate) -> bool:
     if electorate.rule_keepers or (electorate.changes_queue and electorate.needs_person):
+        return True
+    if electorate.repeated or electorate.often_rerun:
         return True
     return bool(electorate.wakes or electorate.risky or electorate.measured or electorate.fixes_file)
 

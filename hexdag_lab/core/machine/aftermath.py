@@ -1,0 +1,58 @@
+"""What the end of one proposal means for the others: they follow the new version, go on after an edit, or end.
+
+This happens in the step of its cause. So nobody votes on a proposal that can never apply, and no hold ends before the
+proposer of a lost change is asked again.
+"""
+
+from __future__ import annotations
+
+from hexdag_lab.core.proposals.proposal import Proposal
+
+from . import events as ev
+from .discussion import turns
+from .proposals.apply_proposal import MOVED, end, refit
+from .proposals.proposals import settle
+from .step import Step
+
+_ENDS = (
+    ev.ProposalApplied,
+    ev.ProposalConflicted,
+    ev.ProposalExpired,
+    ev.ProposalRejected,
+    ev.ProposalSuperseded,
+    ev.ProposalWithdrawn,
+)
+
+
+def follow_proposals(step: Step) -> None:
+    """Act on the step's events about proposals, including the events that this adds."""
+    for event in step.events:  # the list grows meanwhile
+        if isinstance(event, ev.VersionCommitted):
+            turns.end_rivals(step, event.proposal)
+            _refit_open_changes(step)
+        elif isinstance(event, ev.ProposalRevised):
+            settle(step, event.proposal)  # the owner's own proposal may need no ballot
+        elif isinstance(event, _ENDS):
+            proposal = step.state.proposals[event.proposal]
+            _end_suspension(step, proposal)
+            turns.ask_again(step, proposal)
+
+
+def _refit_open_changes(step: Step) -> None:
+    for id_ in step.state.open:
+        proposal = step.state.proposals[id_]
+        if proposal.changes_graph and not proposal.terminal and not step.state.is_suspended(proposal):
+            refit(step, proposal, MOVED)
+
+
+def _end_suspension(step: Step, edit: Proposal) -> None:
+    """After an edit has ended, supersede its original, or let the vote on that go on."""
+    original = step.state.proposals.get(edit.edits)
+    if original is None or original.terminal:
+        return
+    if step.state.has_prevailed(edit.id):
+        why = f"{edit.by} has edited it, and {edit.id} takes its place"
+        end(step, ev.ProposalSuperseded, original.id, why, edit.by, other=edit.id)
+    elif not step.state.is_suspended(original):
+        refit(step, original, MOVED)
+        settle(step, original.id)

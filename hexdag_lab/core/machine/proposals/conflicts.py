@@ -1,0 +1,71 @@
+"""Finds out who has caused a proposal's conflict, and says so in plain words."""
+
+from __future__ import annotations
+
+from hexdag_lab.core.dag.conflict import Conflict
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal
+
+from .lineage import has_revisions_left, may_try_again
+
+
+def reused_name(state: RunState, proposal: Proposal) -> Conflict | None:
+    """Return the conflict of a change that connects a node whose name has gone to another node meanwhile.
+
+    The graph alone cannot tell that from an edit of the same node."""
+    change = proposal.changeset
+    base, *later = (version.dag for version in state.versions[proposal.base - 1 :])
+    for name in sorted({name for edge in change.edges_added for name in edge} - change.nodes.keys()):
+        if name not in base or name not in state.dag or base.nodes[name].digest == state.dag.nodes[name].digest:
+            continue
+        if any(name not in dag for dag in later):
+            return Conflict("remove-vs-change", (name,), "connects it", "it was replaced by another node")
+    return None
+
+
+def rival_of(state: RunState, proposal: Proposal, conflict: Conflict) -> Proposal | None:
+    """Return the applied proposal that caused a conflict: the latest one that touched the same nodes or edges."""
+    names = {name for key in conflict.keys for name in key.split(" -> ")}
+    change = proposal.changeset
+    if conflict.kind in ("dangling", "unbound", "type"):  # any node that it connects can be the cause
+        names |= {*change.nodes, *(name for edge in change.edges for name in edge)}
+    for version in reversed(state.versions[proposal.base :]):
+        if version.proposal is None:
+            break
+        other = state.proposals[version.proposal]
+        nodes, edges = other.changeset.nodes, other.changeset.edges
+        if names & nodes.keys() or any(_is_concerned(conflict, names, edge) for edge in edges):
+            return other
+    return None
+
+
+def _is_concerned(conflict: Conflict, names: set[str], edge: tuple[str, str]) -> bool:
+    if conflict.kind == "cycle" or " -> " in conflict.keys[0]:
+        return names.issuperset(edge)
+    return edge[1] in names or (conflict.kind == "dangling" and edge[0] in names)
+
+
+def cause_of(conflict: Conflict, rival: Proposal | None) -> str:
+    """Say who else has changed what."""
+    if rival is None:
+        return str(conflict)
+    source = f"{rival.id}, v{rival.version}"
+    node = rival.changeset.nodes.get(conflict.keys[0])
+    if node is None or conflict.kind not in ("both-added", "both-changed", "remove-vs-change"):
+        return f"{rival.proposer} was quicker to {rival.action} ({source}): {conflict}"
+    if node.new is None:
+        deed = "removed it"
+    elif node.old is None:
+        deed = "given that name to another node"
+    else:
+        deed = "changed it"
+    return f"this change {conflict.action}, but meanwhile {rival.proposer} has {deed} ({source})"
+
+
+def next_step(state: RunState, proposal: Proposal) -> str:
+    """Say what happens after a conflict."""
+    if not may_try_again(state, proposal):
+        return f"If it is still wanted, {proposal.proposer} has to propose it again on v{state.version}"
+    if has_revisions_left(state, proposal):
+        return f"{proposal.proposer} is asked again"
+    return f"{proposal.proposer} has no revisions left, but a message makes it try again"

@@ -1,0 +1,74 @@
+"""How proposals follow from each other: as revisions, as a person's edits, and as rival answers to one task."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.core.proposals.turn import MAX_REVISIONS, AgentTurn
+from hexdag_lab.core.votes.ballot import Choice
+
+Task = tuple[str, str]  #: the occasion and the node of a first plan or a repair
+
+
+def forerunners(state: RunState, proposal: Proposal) -> Iterator[Proposal]:
+    """Yield the proposals that one replaces or edits, directly or through others, the latest first."""
+    while earlier := proposal.in_reply_to or proposal.edits:
+        proposal = state.proposals[earlier]
+        yield proposal
+
+
+def first_of(state: RunState, proposal: Proposal) -> Proposal:
+    """Return the proposal with which a thread of revisions and edits began."""
+    return [proposal, *forerunners(state, proposal)][-1]
+
+
+def turn_of(state: RunState, proposal: Proposal) -> AgentTurn | None:
+    """Return the turn that a proposal answers, if any."""
+    return next((turn for turn in state.discussion.turns if turn.proposed == proposal.id), None)
+
+
+def task_of(state: RunState, proposal: Proposal, turn: AgentTurn | None = None) -> Task | None:
+    """Return the task of a first plan or a repair, or of its revision; None for other proposals.
+
+    `turn` is the one that a new proposal answers, which the state does not know yet."""
+    first = first_of(state, proposal)
+    if turn is None or first is not proposal:
+        turn = turn_of(state, first)
+    if turn is None:
+        return None
+    is_first_plan = turn.occasion == "plan" and not len(state.versions[first.base - 1].dag)
+    return (turn.occasion, turn.node) if is_first_plan or turn.occasion == "repair" else None
+
+
+def is_revisable(proposal: Proposal) -> bool:
+    """Whether its proposer has written it as a change of the graph. Nodes and studies answer requests themselves."""
+    return proposal.changes_graph and not proposal.node and proposal.evidence is None and proposal.fix is None
+
+
+def count_revisions(state: RunState, proposal: Proposal) -> int:
+    """How often an agent was asked to revise a proposal and its forerunners, since a person's message."""
+    told = {turn.proposed for turn in state.discussion.turns if turn.occasion == "message"}
+    count = len(state.discussion.revisions_of(proposal.id))
+    while proposal.in_reply_to and proposal.id not in told:
+        proposal = state.proposals[proposal.in_reply_to]
+        count += len(state.discussion.revisions_of(proposal.id))
+    return count
+
+
+def is_refused_by_person(proposal: Proposal) -> bool:
+    """Whether a person has rejected or edited a proposal, even if the others have outvoted that person."""
+    return bool(proposal.edited_by) or any(ballot.choice is Choice.REJECT for ballot in proposal.ballots_of_people)
+
+
+def may_try_again(state: RunState, proposal: Proposal) -> bool:
+    """Whether the proposer gets a turn when the graph or the run has moved on, and its proposal no longer fits."""
+    seat = state.seats.get(proposal.by)
+    if seat is None or seat.replies is None or state.ending is not None:
+        return False
+    return is_revisable(proposal) and not is_refused_by_person(proposal)
+
+
+def has_revisions_left(state: RunState, proposal: Proposal) -> bool:
+    return count_revisions(state, proposal) < MAX_REVISIONS
