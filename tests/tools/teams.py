@@ -331,3 +331,13 @@ def answer(request):
     if "final_result" in tools:
         return ToolCall("final_result", {"support_advice": reply, "block_card": False})
     return reply
+
+
+def use_bytes_as_tokens(monkeypatch):
+    """CAMEL and Langroid would download a tokenizer."""
+    import tiktoken
+
+    ranks = {bytes([byte]): byte for byte in range(256)}
+    for name in ("cl100k_base", "o200k_base"):
+        encoding = tiktoken.Encoding(name, pat_str=r"\S+|\s+", mergeable_ranks=ranks, special_tokens={})
+        monkeypatch.setitem(tiktoken.registry.ENCODINGS, name, encoding)

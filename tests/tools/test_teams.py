@@ -14,7 +14,7 @@ import pytest
 import hexdag_lab as hx
 from tests.tools.desk import ME, lines
 from tests.tools.providers import Provider
-from tests.tools.teams import BIND, OWN_PACKAGE, REFUND, TEAMS, answer
+from tests.tools.teams import BIND, OWN_PACKAGE, REFUND, TEAMS, answer, use_bytes_as_tokens
 from tests.worker.notebook_cells import new_notebook
 
 pytestmark = pytest.mark.slow
@@ -41,16 +41,6 @@ def provider(monkeypatch, tmp_path):
             use_bytes_as_tokens(monkeypatch)
         monkeypatch.chdir(tmp_path)
         yield server
-
-
-def use_bytes_as_tokens(monkeypatch):
-    """CAMEL and Langroid would download a tokenizer."""
-    import tiktoken
-
-    ranks = {bytes([byte]): byte for byte in range(256)}
-    for name in ("cl100k_base", "o200k_base"):
-        encoding = tiktoken.Encoding(name, pat_str=r"\S+|\s+", mergeable_ranks=ranks, special_tokens={})
-        monkeypatch.setitem(tiktoken.registry.ENCODINGS, name, encoding)
 
 
 @pytest.fixture

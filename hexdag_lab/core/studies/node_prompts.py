@@ -13,7 +13,7 @@ from hexdag_lab.core.base.secrets import HIDDEN, masked_text
 from hexdag_lab.core.dag.code.display.exported_clients import is_client, runnable_text
 from hexdag_lab.core.dag.code.proposed_text.changes import text_params
 from hexdag_lab.core.dag.code.secrets import masked_code
-from hexdag_lab.core.dag.code.source.definitions import Definition
+from hexdag_lab.core.dag.code.source.definitions import Definition, NodeSource
 from hexdag_lab.core.dag.code.source.text_nodes import full_source, is_text, own_params
 from hexdag_lab.core.dag.code.syntax import body_of
 from hexdag_lab.core.dag.node import REPLACED, SOURCE, NodeSpec
@@ -92,7 +92,20 @@ def with_prompts(spec: NodeSpec, texts: NewTexts) -> NodeSpec:
     new_digest = digest(spec.code.digest, canonical(sorted(texts.items())))
     own = new_digest[: len(spec.code.own)] if source.call in changed else spec.code.own
     code = replace(spec.code, digest=new_digest, own=own, reached=reached, first=b"", has_new_prompt=True)
-    return spec.but(fn=None, code=code, params=params, source=source._replace(definitions=definitions))
+    edited = source._replace(definitions=definitions, by_statements=_statements_with(source, texts))
+    return spec.but(fn=None, code=code, params=params, source=edited)
+
+
+def _statements_with(source: NodeSource, texts: NewTexts) -> NodeSource | None:
+    """Return `by_statements` with new texts; None if it does not spell one out, as for a prompt from a file."""
+    statements = source.by_statements
+    if statements is None or not (_strings_of(source) & texts.keys()) <= _strings_of(statements):
+        return None
+    return statements._replace(definitions=tuple(_with_texts(part, texts) for part in statements.definitions))
+
+
+def _strings_of(source: NodeSource) -> set[str]:
+    return {text for part in source.definitions for text in strings_in(runnable_text(part))}
 
 
 def has_only_new_prompts(old: NodeSpec | None, new: NodeSpec) -> bool:

@@ -11,6 +11,8 @@ from hexdag_lab.core.base.safe_text import python_lines
 from hexdag_lab.core.dag.code.own_code import THIS
 from hexdag_lab.core.dag.code.source.definitions import HeldValue, NodeSource
 
+from .exported_clients import is_client
+
 TOOL_OPTIONS = "the options of a tool"
 
 
@@ -28,11 +30,60 @@ def changed_values(old: NodeSource, new: NodeSource) -> list[ValueChange]:
 
 def is_in_edit(change: ValueChange, old: NodeSource, new: NodeSource) -> bool:
     """Return whether an edit of its owner, or of the class that has it, shows both values already."""
+    if any(part.name == change.new.owner and is_client(part) for part in new.definitions):
+        return _is_in_any_edit(change, old, new)
     old_text = _text_around(change.old, old)
     new_text = _text_around(change.new, new)
     is_removed = _count(change.old, old_text) > _count(change.old, new_text)
     is_added = _count(change.new, new_text) > _count(change.new, old_text)
     return is_removed and is_added
+
+
+def _is_in_any_edit(change: ValueChange, old: NodeSource, new: NodeSource) -> bool:
+    """Return whether the edits have the words in which an agent's setting differs.
+
+    It may be put together from several definitions, such as a constant with a part of the prompt."""
+    old_words = _words(_text_of(old))
+    new_words = _words(_text_of(new))
+    removed = _words(change.old.text) - _words(change.new.text)
+    added = _words(change.new.text) - _words(change.old.text)
+    if change.old.text == "None":  # the default, which no statement spells out
+        removed.clear()
+    if change.new.text == "None":
+        added.clear()
+    is_edited = old_words != new_words
+    return (
+        is_edited
+        and removed.keys() <= (old_words - new_words).keys()
+        and added.keys() <= (new_words - old_words).keys()
+    )
+
+
+def _text_of(source: NodeSource) -> str:
+    return "\n".join(part.text for part in source.definitions)
+
+
+def _words(code: str) -> Counter[str]:
+    """Count the words and signs in some code, without its quotes and escaped line ends."""
+    return Counter(re.findall(r"""\w+|[^\w\s"'\\]""", code.replace("\\n", " ")))
+
+
+def has_gaps(source: NodeSource) -> bool:
+    """Return whether a source has `...` for an object, in which code may hide."""
+    return any(part.kind in ("data", "unknown", "withheld") and not is_client(part) for part in source.definitions)
+
+
+def is_text_compared(name: str, old: NodeSource, new: NodeSource) -> bool:
+    """Return whether both sides have the same text for a changed name: its own, or the one that holds its value."""
+    short_name = _short_name(name)
+    old_texts = {part.text for part in old.definitions}
+    same_parts = [part for part in new.definitions if part.text in old_texts]
+    if any(part.name == short_name and not part.lacks for part in same_parts):
+        return True
+    if has_gaps(old) or has_gaps(new):
+        return False
+    same_texts = [part.text for part in same_parts] + [value.text for value in new.held if value in old.held]
+    return name == TOOL_OPTIONS or any(short_name in _words(text) for text in same_texts)
 
 
 def unexplained_names(changed: Iterable[str], old: NodeSource, new: NodeSource) -> list[str]:

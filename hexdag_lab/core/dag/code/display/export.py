@@ -34,6 +34,7 @@ from hexdag_lab.core.dag.structure.entry import Entry
 from hexdag_lab.core.dag.wiring import wire
 
 from .exported_clients import is_client, runnable_client
+from .statements import readable
 from .text_diff import NO_SOURCE, ONLY_FUNCTION, FunctionText, source_or_note
 
 HOW_TO_RUN = "Import `dag` from this file, and run it"  #: in the exported files of all releases
@@ -81,7 +82,7 @@ def module_text(
     """
     upstream_first = sorted(dag, key=lambda name: (dag.level(name), natural(name)))
     entries = [dag.entries[name] for name in upstream_first]
-    sources = {entry.spec.name: source_or_note(entry.spec, earlier) for entry in entries}
+    sources = {entry.spec.name: readable(source_or_note(entry.spec, earlier)) for entry in entries}
     project = _Project(_top_module(list(sources.values())))
 
     calls = project.add_nodes(entries, sources)

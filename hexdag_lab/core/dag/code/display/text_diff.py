@@ -11,7 +11,7 @@ Earlier releases stored less of a node's source, or none. A "note", which is a c
 from __future__ import annotations
 
 import ast
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from difflib import unified_diff
 from functools import cached_property, lru_cache
 from typing import Any, NamedTuple
@@ -36,10 +36,19 @@ from hexdag_lab.core.dag.options import FOR_EACH_ITEM
 from hexdag_lab.core.dag.structure.entry import Entry
 from hexdag_lab.core.dag.wiring import MANY, Wire
 
-from .changed_values import changed_values, is_in_edit, is_named, unexplained_names, value_lines
+from .changed_values import (
+    changed_values,
+    has_gaps,
+    is_in_edit,
+    is_named,
+    is_text_compared,
+    unexplained_names,
+    value_lines,
+)
 from .exported_clients import is_client, runnable_text
 from .hidden import HIDDEN, NOTHING_HIDDEN, HiddenCode
 from .long_texts import with_texts_on_lines
+from .statements import NOT_COMPARED, comparable, readable, uncompared
 from .unmoved import in_new_order
 
 FunctionText = Callable[[NodeSpec], str]
@@ -78,15 +87,18 @@ class _DefinitionsInUse:
     def unchanged(self) -> set[tuple[str, str, str]]:
         """The module, name and text of those in nodes that the change leaves alone."""
         specs = [entry.spec for name, entry in self._dag.entries.items() if name not in self._change.nodes]
-        return {
-            (part.module, part.name, part.text) for source in distinct_sources(specs) for part in source.definitions
-        }
+        return {(part.module, part.name, part.text) for part in _definitions_of(specs)}
 
     @cached_property  # it visits the whole graph, and most diffs never ask
     def _texts(self) -> set[str]:
         unchanged = [entry.spec for name, entry in self._dag.entries.items() if name not in self._change.nodes]
         changed = [node.new for node in self._change.nodes.values() if node.new is not None]
-        return {part.text for source in distinct_sources(unchanged + changed) for part in source.definitions}
+        return {part.text for part in _definitions_of(unchanged + changed)}
+
+
+def _definitions_of(specs: Iterable[NodeSpec]) -> Iterator[Definition]:
+    for source in distinct_sources(specs):
+        yield from {*source.definitions, *readable(source).definitions}
 
 
 class Differ:
@@ -168,8 +180,11 @@ class Differ:
 
     def _visible_source(self, spec: NodeSpec) -> NodeSource:
         source = source_or_note(spec, self._earlier)
-        held = () if self._hidden.names else source.held  # a hidden value may be among them, under any name
-        return source._replace(definitions=tuple(self._hidden.definitions(source.definitions)), held=held)
+        if not self._hidden.names:
+            return source
+        # A hidden value may be among the held ones, under any name, or in a statement.
+        definitions = tuple(self._hidden.definitions(source.definitions))
+        return source._replace(definitions=definitions, held=(), by_statements=None)
 
     def _sources(self, old: Entry | None, new: Entry | None) -> tuple[NodeSource | None, NodeSource | None]:
         """Return the sources of a node before and after a change; None for a side on which it does not exist."""
@@ -192,7 +207,7 @@ class Differ:
 
     def _add_node_diff(self, name: str, old: Entry | None, new: Entry | None, still_used: _DefinitionsInUse) -> None:
         """Add the diff of a node, and of the other modules that it uses. `old` or `new` is None if it is absent."""
-        old_source, new_source = self._sources(old, new)
+        old_source, new_source = comparable(*self._sources(old, new))
         after = _by_place(new_source)
         before = in_new_order(_by_place(old_source), after)
         reordered = reordered_clients(old_source, new_source) if old_source and new_source else set()
@@ -229,6 +244,14 @@ class Differ:
         set_by_main = {place for source in (old_source, new_source) if source for place in source.set_by_main}
         self._add_values_set_by_main(before, after, set_by_main)
         self._add_other_modules(before, after)
+        if old and new and old_source and new_source:
+            self._add_uncompared(name, uncompared(old_source, new_source, changed_names(old.spec.code, new.spec.code)))
+
+    def _add_uncompared(self, node: str, parts: list[Definition]) -> None:
+        """Add the whole text of changed agents and tools whose earlier text is unknown."""
+        if parts:
+            text = file_text(part._replace(text=_shown_text(part)) for part in parts)
+            self.section(f"{node} (its agents and tools)", old="", new=f"{NOT_COMPARED}\n{text}", whole=False)
 
     def _add_values_set_by_main(
         self, before: dict[GlobalName, Definition], after: dict[GlobalName, Definition], places: set[GlobalName]
@@ -438,7 +461,9 @@ def _lines_not_in(lines: list[str], others: list[str]) -> str:
 def _clients_with_shown_edit(before: dict[GlobalName, Definition], after: dict[GlobalName, Definition]) -> set[str]:
     """The diff shows why these have changed, as it does for an agent with a new prompt."""
     edited = {part.place for at, part in after.items() if at in before and part.text != before[at].text}
-    edited |= {part.place for part in after.values() if part.origin in edited}
+    for part in after.values():  # each comes after what it uses, as a runner does after its agents
+        if part.origin in edited or (is_client(part) and edited.intersection(part.uses)):
+            edited.add(part.place)
     return {part.name for part in after.values() if is_client(part) and edited.intersection(part.uses)}
 
 
@@ -470,11 +495,16 @@ def _lines_on_values(
     new_lines = value_lines(change.new for change in changes)
     changed = changed_names(old.code, new.code)
     if names := unexplained_names(changed, before, after):
-        new_lines.append(f"# Changed, with the same text: {', '.join(names)}.")
+        compared = [name for name in names if is_text_compared(name, before, after)]
+        if compared:
+            new_lines.append(f"# Changed, with the same text: {', '.join(compared)}.")
+        if others := [name for name in names if name not in compared]:
+            new_lines.append(f"# Changed, but not compared: {', '.join(others)}.")
         if not before.held:  # an earlier release has stored the old side, so only the new values are known
             new_lines += value_lines(value for value in after.held if is_named(value, names))
     elif not changed and not changes and _by_place(before) == _by_place(after):
-        new_lines.append("# Changed, with the same text: a secret, or something that it uses.")
+        finding = "but not compared" if has_gaps(after) else "with the same text"
+        new_lines.append(f"# Changed, {finding}: a secret, or something that it uses.")
     return old_lines, new_lines
 
 

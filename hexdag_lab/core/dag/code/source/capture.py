@@ -25,9 +25,10 @@ from hexdag_lab.core.base.safe_text import python_lines
 from hexdag_lab.core.base.secrets import HIDDEN, MIN_KNOWN_LENGTH
 from hexdag_lab.core.base.typed import Typed
 from hexdag_lab.core.dag.code.identity.assigned_globals import assigned_globals
-from hexdag_lab.core.dag.code.identity.clients.finding import recipe_of
+from hexdag_lab.core.dag.code.identity.clients.finding import global_with, recipe_of
 from hexdag_lab.core.dag.code.identity.clients.history import StatementHistory
-from hexdag_lab.core.dag.code.identity.clients.recipe import ClientRecipe
+from hexdag_lab.core.dag.code.identity.clients.recipe import ClientRecipe, NotRebuildable
+from hexdag_lab.core.dag.code.identity.clients.slices import Recipes
 from hexdag_lab.core.dag.code.identity.clients.unpicklable import SCALARS
 from hexdag_lab.core.dag.code.identity.content_digest import scope_of
 from hexdag_lab.core.dag.code.identity.definition_source import DefinitionSource, class_in, function_in, source_of
@@ -54,6 +55,7 @@ from hexdag_lab.core.dag.code.syntax import (
 )
 from hexdag_lab.core.dag.node import NodeSpec, live_parts
 
+from .agent_objects import functions_inside, is_agent_object, is_only_def, own_statements, settings_of
 from .definitions import Definition, DefinitionKind, GlobalName, HeldValue, NodeSource, import_of, needed
 from .held_values import held_values
 from .literals import Literals, described
@@ -93,10 +95,20 @@ def source_of_node(spec: NodeSpec) -> NodeSource:
 
 
 def _source_of(spec: NodeSpec) -> NodeSource:
+    root = as_written(plain_function(spec.fn))
+    setup = spec.setup and spec.setup.fn
+    capture = Capture(root, spec.data, setup=setup)
+    source = _captured(spec, capture)
+    with suppress(Exception):  # a framework's object may raise anything, and a diff then says what it cannot show
+        if capture.has_agent_objects(source.definitions):
+            return source._replace(by_statements=_captured(spec, _StatementCapture(root, spec.data, setup=setup)))
+    return source
+
+
+def _captured(spec: NodeSpec, capture: Capture) -> NodeSource:
     """Return the source of a node's function, of its options that are code, and of the classes of its parameters."""
     fn = plain_function(spec.fn)
     undecorated = as_written(fn)
-    capture = Capture(undecorated, spec.data, setup=spec.setup and spec.setup.fn)
     # A library's function has no text of ours, so the notebook or script imports it.
     module = module_of(undecorated) if capture.is_users(undecorated) else "__main__"
 
@@ -192,6 +204,20 @@ class Capture:
             is_partly_shown = part.lacks and not part.lacks.startswith(MODEL_CLIENT)
             if (is_code or is_partly_shown) and part.place in self._values:
                 yield from held_values(part.name, self._values[part.place], self)
+
+    def has_agent_objects(self, definitions: Iterable[Definition]) -> bool:
+        """Return whether some definitions have a framework's agent or tool by value."""
+        places = (
+            part.place for part in definitions if part.kind != "import" and not part.lacks.startswith(MODEL_CLIENT)
+        )
+        return any(self._is_agent_object(self._values.get(place)) for place in places)
+
+    def _is_agent_object(self, value: Any) -> bool:
+        def is_incomplete(item: Any) -> bool:
+            return self._write(module_of(self._walk.root), item, "", binds=False).lacks not in ([], [SECRET])
+
+        is_users_code = _is_code(value) and self.is_users(as_written(value))
+        return not is_users_code and is_agent_object(value, is_incomplete)
 
     def set_by_main(self, definitions: Iterable[Definition]) -> list[GlobalName]:
         """Return the places of those values in other modules that the notebook or script has assigned or changed."""
@@ -432,8 +458,10 @@ class Capture:
         kind: DefinitionKind = "unknown" if callable(value) else "data"
         return assignment._replace(kind=kind, text=f"{assignment.text}  # {missing_data}", lacks=missing_data)
 
-    def _client(self, module: str, name: str, recipe: ClientRecipe) -> Definition:
-        """Return a model client as data, with its statements in a comment, and the values that they read."""
+    def _client(self, module: str, name: str, recipe: ClientRecipe, *, is_pickled: bool = False) -> Definition:
+        """Return a model client as data, with its statements in a comment, and the values that they read.
+
+        `is_pickled`: it is a framework's object, for which no worker runs these statements."""
         parts = list(dict.fromkeys(recipe.with_nested()))
         statements = "\n".join(text for part in parts for text in part.statements)
         for key in filter(None, recipe.literal_keys()):
@@ -447,7 +475,7 @@ class Capture:
         ]
         # A worker imports a helper module with a client, and a sandbox has only the files that are recorded here.
         imports = [text for part in parts for text in part.statements]
-        if module in sys.modules and module not in ("__main__", module_of(self._walk.root)):
+        if not is_pickled and module in sys.modules and module not in ("__main__", module_of(self._walk.root)):
             imports.append(f"from {module} import {name}")
         uses += self._define_imported_files(lookups_in(parsed("\n".join(imports))), recipe.package)
         lacks = (
@@ -456,6 +484,8 @@ class Capture:
             else MODEL_CLIENT
         )
         what = "built again on each worker" if recipe.is_strict else MODEL_CLIENT
+        if is_pickled:
+            what = described(recipe.client)
         text = f"{name} = ...  # {what}, made by:{comment}"
         return Definition(module, name, kind="data", text=text, uses=tuple(dict.fromkeys(uses)), lacks=lacks)
 
@@ -559,6 +589,64 @@ class Capture:
             if place not in self._definitions:
                 self._definitions[place] = _whole_file(module_name, module)
             yield place
+
+
+class _StatementCapture(Capture):
+    """Writes the agents and tools of frameworks as the statements that made them: see `agent_objects`."""
+
+    def held_by(self, definitions: Iterable[Definition]) -> Iterator[HeldValue]:
+        definitions = list(definitions)
+        yield from super().held_by(definitions)
+        defined = {id(self._values.get(part.place)) for part in definitions}
+        for part in definitions:
+            value = self._values.get(part.place)
+            if not part.lacks or not self._travels_by_value(value):
+                continue
+            if part.lacks.startswith(MODEL_CLIENT):  # those of a real client are no part of the code
+                yield from held_values(part.name, value, self)
+            for path, setting in settings_of(value, lambda inner: id(inner) in defined):
+                text = self.held_text(path.rpartition(".")[2], setting)
+                yield HeldValue(part.name, path, text or "...")
+
+    def _travels_by_value(self, value: Any) -> bool:
+        return self._is_agent_object(value) and not isinstance(recipe_of(value, self._walk.reading), ClientRecipe)
+
+    def _definition(self, module: str, name: str, value: Any) -> Definition:
+        if not self._travels_by_value(value) or _package_member(value, name):
+            return super()._definition(module, name, value)
+        with suppress(NotRebuildable):
+            if definition := self._by_statements(module, name, value):
+                return definition
+        # No statement tells the whole truth about it, as for an agent in a closure. Its tools can still be read.
+        definition = super()._definition(module, name, value)
+        places = [self._define_once(module, _name(tool), tool, source) for tool, source in self._tools_in(value)]
+        return definition._replace(uses=tuple(dict.fromkeys([*definition.uses, *places])))
+
+    def _by_statements(self, module: str, name: str, value: Any) -> Definition | None:
+        """Return the statements that have made a global; None if no global has the value. Raises `NotRebuildable`."""
+        found = global_with(value, self._walk.reading)
+        if found is None:
+            return None
+        history, made_as = found
+        home = (history.module, made_as)
+        if home != (module, name):
+            if self._clashes(*home, value):
+                return None
+            self.bind(*home, value)
+            if history.module != module:
+                return import_of(module, name, origin=home)
+            return Definition(module, name, kind="constant", text=f"{name} = {made_as}", uses=(home,))
+        left_out = {variable for owner, variable in self._walk.reading.left_out if owner == module}
+        recipe = own_statements(Recipes(history, left_out, is_made_again=self._is_agent_object), name)
+        for tool, source in self._tools_in(value) if is_only_def(recipe) else ():
+            if tool.__code__.co_name == name:  # its own text still has its comments
+                uses = tuple(self._bind_used(module, tool, source, self._values_used_by(tool, source)))
+                return _written_definition(home, tool, source, uses)
+        return self._client(module, name, recipe, is_pickled=True)
+
+    def _tools_in(self, value: Any) -> list[tuple[FunctionType, DefinitionSource]]:
+        functions = functions_inside(value, self._walk.reading, self.is_users)
+        return [(function, source) for function in functions if (source := definition_of(function))]
 
 
 def _place_assigned(target: ast.expr, names: Mapping[str, Any]) -> GlobalName:

@@ -85,6 +85,9 @@ class NodeSource(NamedTuple):
         held: The values that its definitions hold but do not show. Only diffs use them.
         tools: The marked tools that its functions reached when it was shipped. Earlier releases stored none.
         set_by_main: The variables of other modules that the notebook or script has assigned or changed. For diffs.
+        by_statements: The same source with a framework's agents and tools as the statements that made them; None if it
+            has none, or is from an earlier release. Only diffs and exports use it, so that all comparisons with stored
+            `definitions` still hold. Code that edits `definitions` has to edit or drop it.
     """
 
     module: str
@@ -95,6 +98,7 @@ class NodeSource(NamedTuple):
     held: tuple[HeldValue, ...] = ()
     tools: tuple[ToolMark, ...] = ()
     set_by_main: tuple[GlobalName, ...] = ()
+    by_statements: NodeSource | None = None
 
 
 def import_of(module: str, name: str, origin: GlobalName) -> Definition:
@@ -143,6 +147,8 @@ class SourceTable:
 
     def index(self, source: NodeSource) -> int:
         """Add a source, and return its number."""
+        if source.by_statements is not None:  # it comes first, so that a reader has it already
+            self.index(source.by_statements)
         return self._sources.setdefault(source, len(self._sources))
 
     def to_data(self) -> dict[str, Any]:
@@ -156,10 +162,13 @@ class SourceTable:
         for source in self._sources:
             indexes = [index_of.setdefault(definition, len(index_of)) for definition in source.definitions]
             row = [source.module, source.call, indexes, source.options, source.uses]
-            if source.held or source.tools or source.set_by_main:  # last, since stores before format 21 have neither
+            has_last_columns = source.set_by_main or source.by_statements
+            if source.held or source.tools or has_last_columns:  # last, since stores before format 21 have neither
                 row += [list(map(list, source.held)), list(map(list, source.tools))]
-            if source.set_by_main:  # since format 22
+            if has_last_columns:  # since format 22
                 row.append(source.set_by_main)
+            if source.by_statements:
+                row.append(self._sources[source.by_statements])
             node_rows.append(row)
         definition_rows = [list(definition) for definition in index_of]
         return {"sources": {"definitions": definition_rows, "nodes": node_rows}}
@@ -170,14 +179,20 @@ def sources_in(data: Mapping[str, Any]) -> Sequence[NodeSource]:
     if "sources" not in data:
         return ()
     definitions = [_definition_from_row(*row) for row in data["sources"]["definitions"]]
-    return [_source_from_row(row, definitions) for row in data["sources"]["nodes"]]
+    sources: list[NodeSource] = []
+    for row in data["sources"]["nodes"]:
+        sources.append(_source_from_row(row, definitions, sources))
+    return sources
 
 
-def _source_from_row(row: Sequence[Any], definitions: Sequence[Definition]) -> NodeSource:
-    """Decodes a stored `NodeSource`, whose row refers to the shared `definitions` by index."""
+def _source_from_row(
+    row: Sequence[Any], definitions: Sequence[Definition], earlier: Sequence[NodeSource]
+) -> NodeSource:
+    """Decodes a stored `NodeSource`, whose row refers to the shared `definitions` and `earlier` sources by index."""
     module, call, indexes, options, uses, *more = row
     padded: list[Any] = [*more, (), (), ()]  # earlier formats lack the last columns
     held, tools, set_by_main, *_ = padded
+    by_statements = [earlier[index] for index in more[3:4]]
     return NodeSource(
         module=str(module),
         call=str(call),
@@ -187,6 +202,7 @@ def _source_from_row(row: Sequence[Any], definitions: Sequence[Definition]) -> N
         held=tuple(HeldValue(*map(str, value)) for value in held),
         tools=tuple(ToolMark(str(name), str(rule), str(code), tuple(reads)) for name, rule, code, reads in tools),
         set_by_main=_pairs(set_by_main),
+        by_statements=next(iter(by_statements), None),
     )
 
 

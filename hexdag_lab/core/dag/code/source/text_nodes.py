@@ -48,7 +48,7 @@ def full_source(spec: NodeSpec) -> NodeSource | None:
         text=str(spec.params.get(SOURCE, "")).rstrip(),
         uses=tuple(helper.place for helper in helpers.definitions),
     )
-    return helpers._replace(call=function_name, definitions=(*helpers.definitions, proposed))
+    return helpers._replace(call=function_name, definitions=(*helpers.definitions, proposed), by_statements=None)
 
 
 def changed_definitions(old: NodeSpec, new: NodeSpec) -> tuple[str, ...]:

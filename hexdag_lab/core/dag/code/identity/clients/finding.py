@@ -73,6 +73,11 @@ def recipe_in_module(value: Any, reading: Reading, copied: Collection[str]) -> F
     return _finder_for(reading).find_in_module(value, reading, copied) if is_instance(value) else None
 
 
+def global_with(value: Any, reading: Reading) -> tuple[StatementHistory, str] | None:
+    """Return the history of the module in which a global was first given a value, and its name; else None."""
+    return _finder_for(reading).find_global(value)
+
+
 def _finder_for(reading: Reading) -> _ClientFinder:
     return _FINDERS.get(reading) or _FINDERS.setdefault(reading, _ClientFinder(reading.left_out, reading.skips_reruns))
 
@@ -135,6 +140,11 @@ class _ClientFinder:
     def find_in_module(self, value: Any, reading: Reading, copied: Collection[str]) -> FoundObjects:
         is_global = id(value) in self._near_modules or id(value) in self._near_main
         return self._as_other(value, copied) if is_global and self._needs_rebuilding(value, reading) else None
+
+    def find_global(self, value: Any) -> tuple[StatementHistory, str] | None:
+        self._namespaces = _own_namespaces()
+        place = min(self._places(value, depth=0), key=_origin_first, default=None)
+        return None if place is None else (place.recipes.history, place.name)
 
     def _needs_rebuilding(self, value: Any, reading: Reading) -> bool:
         return needs_rebuilding(value, reading, lambda part: isinstance(self.find(part, reading), ClientRecipe))

@@ -10,7 +10,7 @@ from __future__ import annotations
 import ast
 import re
 import sys
-from collections.abc import Collection, Iterator
+from collections.abc import Callable, Collection, Iterator
 from types import FunctionType, ModuleType
 from typing import Any, is_typeddict
 
@@ -46,11 +46,19 @@ class Recipes:
 
     `with_state`: a saver or a vector store travels with its content, and the agents of a team are made again.
     `is_strict`: for an object of any library. Its methods may do anything, so only the statement that binds it and
-    assignments to its attributes run again. `left_out`: the names that a node's `setup=` assigns."""
+    assignments to its attributes run again. `left_out`: the names that a node's `setup=` assigns.
+    `is_made_again`: tells which further values get their statements, in recipes that are only shown."""
 
     def __init__(
-        self, history: StatementHistory, left_out: Collection[str], *, with_state: bool = False, is_strict: bool = False
+        self,
+        history: StatementHistory,
+        left_out: Collection[str],
+        *,
+        with_state: bool = False,
+        is_strict: bool = False,
+        is_made_again: Callable[[Any], bool] = lambda value: False,
     ) -> None:
+        self.is_made_again = is_made_again
         self.history, self.left_out = history, left_out
         self.with_state, self.is_strict = with_state, is_strict
         self._known: dict[tuple[str, int | None], ClientRecipe] = {}
@@ -252,6 +260,7 @@ class _Slice:
 
     def _is_made_again(self, statement: PastStatement, value: Any) -> bool:
         is_part = _is_part(value) or (self._recipes.with_state and keeps_conversation(value))
+        is_part = is_part or self._recipes.is_made_again(value)
         return is_part and not isinstance(statement.tree, ImportStatement) and not self._calls_model(statement)
 
     def _need_part(self, name: str, index: int, at: int) -> None:
