@@ -25,7 +25,7 @@ TASKS = {
     "Work in a team": "invite note flag unflag leave-study",
     "Work as an agent": "mcp study experiment inspect tool key",
     "Keep a lab running": "doctor up down pause resume standby worker",
-    "Look after the store": "du prune gc compact delete export import",
+    "Look after the store": "du prune gc compact delete export import repair",
 }
 #: those that everybody needs; with their tasks, they fill a screen of 25 rows
 COMMON = frozenset({"add", "cases", "rate", "test", "health", "inbox", "vote", "demo", "new", "run", "serve"})

@@ -189,7 +189,8 @@ def refuse_study(run_id: object) -> None:
 def load(connection: Connection, run_id: str) -> None:
     """Load a run to look at it. A run whose controller has ended is not continued."""
     connection.check_open()
-    if connection.feed(run_id).state.started:
+    feed = connection.feed(run_id)
+    if feed.state.started and feed.damage is None:  # a damaged run may have been repaired since
         return
     summary = connection.run(summary_of(connection.store, run_id))
     orphaned = summary["status"] in GOING_ON and (connection.leads or not connection.led)

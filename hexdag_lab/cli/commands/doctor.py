@@ -11,7 +11,8 @@ import platform
 import shutil
 import socket
 import sys
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
+from contextlib import suppress
 from importlib import metadata
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
@@ -23,6 +24,7 @@ from hexdag_lab.core.machine.queues.troubles import NO_LEADER
 from hexdag_lab.lab.run_index import GOING_ON, run_rows
 from hexdag_lab.ports import Store
 from hexdag_lab.runtime.journal import missing_blobs, store_schema
+from hexdag_lab.runtime.journal.journal import Damaged
 from hexdag_lab.runtime.journal.run_list import listed_runs
 from hexdag_lab.runtime.pools.dask import packages
 from hexdag_lab.runtime.stores import open_store, store_of, where
@@ -208,20 +210,42 @@ def _stored(url: str) -> Iterator[CheckResult]:
             return
     yield (opened := asyncio.run(_opened(store, where(url))))
     yield (key := _key(folder / "key"))
+    damaged: dict[str, CheckResult] = {}
     if not opened.fix and not key.fix:  # reading the key would change its mode
         yield from asyncio.run(_blobs(url))
+        damaged = asyncio.run(_damaged_journals(url))
+    yield from damaged.values()
     if not opened.fix:
-        yield from asyncio.run(_queues_without_leader(url))
+        yield from asyncio.run(_queues_without_leader(url, damaged))
 
 
-async def _queues_without_leader(url: str) -> list[CheckResult]:
+async def _damaged_journals(url: str) -> dict[str, CheckResult]:
+    """A result for each run whose journal cannot be read to its end."""
+    from hexdag_lab.lab.tools.storage_admin import storage_of
+
+    results = {}
+    with suppress(HexdagError, OSError, ValueError):  # the check of the blobs reports these
+        async with storage_of(url) as storage:
+            for run in await listed_runs(storage.store):
+                try:
+                    await storage.journal.state(run)
+                except Damaged as damaged:
+                    results[run] = CheckResult("journal", damaged.problem, f"hexdag-lab repair {run}")
+                except HexdagError:
+                    continue
+    return results
+
+
+async def _queues_without_leader(url: str, damaged: Container[str]) -> list[CheckResult]:
     try:
         async with open_store(url) as store:
             rows = await run_rows(store, None)
     except (HexdagError, OSError, ValueError) as error:
         return [CheckResult("queues", f"not checked: {error}", is_warning=True)]
     idle = (row.id for row in rows if row.cases is not None and row.status in GOING_ON and not row.led)
-    return [CheckResult("queues", f"queue {id_} has {NO_LEADER}", is_warning=True) for id_ in idle]
+    return [
+        CheckResult("queues", f"queue {id_} has {NO_LEADER}", is_warning=True) for id_ in idle if id_ not in damaged
+    ]
 
 
 def _disk(directory: Path) -> CheckResult:

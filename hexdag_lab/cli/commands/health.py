@@ -34,7 +34,7 @@ def _health(options: argparse.Namespace) -> int:
     with watched(options.store) as lab:
         queue = open_queue(lab, options)
         is_led = any(row.id == queue.id and row.led for row in lab.runs())
-        status = queue_status(queue.state, is_led=is_led, max_wait=max_wait)
+        status = queue_status(queue.state, is_led=is_led, max_wait=max_wait, damage=queue.feed.damage)
         if options.json:
             print(json.dumps(status, indent=2))
         else:

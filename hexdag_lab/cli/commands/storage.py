@@ -1,4 +1,4 @@
-"""Commands for the maintenance of a store: `export`, `import`, `compact`, `gc`, `du`, `prune`, `delete`."""
+"""Commands for the maintenance of a store: `export`, `import`, `compact`, `gc`, `du`, `prune`, `delete`, `repair`."""
 
 from __future__ import annotations
 
@@ -10,14 +10,17 @@ from pathlib import Path
 
 from hexdag_lab.cli.parser import Commands, must_exist, watched
 from hexdag_lab.core.base.errors import NotAllowed, Refused, SchemaError, StoreUnavailable
+from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.base.wording import counted, size
 from hexdag_lab.core.machine.execution.pruning import KEEP
 from hexdag_lab.core.machine.explain.dry_runs import marked
+from hexdag_lab.lab.connection.paths import login
 from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.lab.runs import refuse_study
 from hexdag_lab.lab.tools import disk
 from hexdag_lab.lab.tools.disk import LabUsage, usage
 from hexdag_lab.lab.tools.storage_admin import check_not_own, history_named, storage_of, storages_of
+from hexdag_lab.runtime.artifacts.shipping import Shipping
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.journal.blob_collection import swept
 from hexdag_lab.runtime.journal.compaction import Compaction
@@ -25,6 +28,7 @@ from hexdag_lab.runtime.journal.export_import import Moved, exported, imported
 from hexdag_lab.runtime.journal.file_journal_copy import export_history, import_history, is_exported_history
 from hexdag_lab.runtime.journal.missing_blobs import Reference, listed
 from hexdag_lab.runtime.journal.run_list import deletions, listed_runs
+from hexdag_lab.runtime.leader.repair import repair
 
 _STILL_READ = "another process is using the store, whose files may still have parts of deleted runs; run gc again later"
 
@@ -61,7 +65,8 @@ def add(commands: Commands) -> None:
             help=f"how many recent versions to keep; default: {KEEP}",
         )
     delete = commands.add("delete", _delete, "remove an inactive run, with its journal and results", "run")
-    for command in (prune, delete):
+    repairing = commands.add("repair", _repair, "repair a journal in which 0.8 or 0.9 has doubled rows", "run")
+    for command in (prune, delete, repairing):
         command.add_argument("--by", default=None, help="the person who does it; default: your login name")
     for command in (export, into, compact, gc):
         command.add_argument(
@@ -137,6 +142,30 @@ def _compact(options: argparse.Namespace) -> None:
                 done = await compaction.compact(run)
                 saved = f", snapshot saved at event {done.saved}" if done.saved else ""
                 print(f"{run}: {counted(done.rows, 'row')} moved into blobs{saved}")
+
+    must_exist(options.store)
+    asyncio.run(work())
+
+
+def _repair(options: argparse.Namespace) -> None:
+
+    async def work() -> None:
+        async with storage_of(options.store) as storage:
+            if storage.hmac_key is None:
+                text = "this process does not have the lab's key, which is needed to sign a repaired journal"
+                raise NotAllowed(text, rule="no-key", fix="run the command where the lab is, or copy the key file")
+            if storage.unknown_place:
+                raise StoreUnavailable(storage.unknown_place)
+            shipping = Shipping(storage.blobs, storage.hmac_key)
+            repaired = await repair(storage.store, shipping, options.run, options.by or login())
+        if repaired is None:
+            print(f"the journal of run {options.run} is not damaged, so nothing was changed")
+            return
+        print(f"the journal of run {options.run} is repaired")
+        for text in repaired.left_out:
+            print(safe_line(f"not carried over: {text}"))
+        place = getattr(storage.blobs, "where", storage.blobs)
+        print(f"a copy of the damaged journal is the blob {repaired.copy} in {place}")
 
     must_exist(options.store)
     asyncio.run(work())

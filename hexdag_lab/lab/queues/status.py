@@ -21,7 +21,7 @@ from hexdag_lab.core.runs.cases import CaseState
 SECONDS_IN = {"": 1, "s": 1, "m": 60, "min": 60, "h": 3600, "d": 86400}
 WAITS_FOR = {"request": "for a decision", "case": "to begin"}
 
-ProblemKind = Literal["no_leader", "outage", "failing_polls", "stalled", "long_wait"]
+ProblemKind = Literal["no_leader", "outage", "failing_polls", "stalled", "long_wait", "damaged"]
 
 
 class Problem(TypedDict):
@@ -69,13 +69,17 @@ def parse_wait(text: str, option: str) -> float:
     return float(match[1]) * SECONDS_IN[match[2]]
 
 
-def queue_status(state: RunState, *, is_led: bool, max_wait: float | None = None) -> QueueStatus:
+def queue_status(
+    state: RunState, *, is_led: bool, max_wait: float | None = None, damage: Exception | None = None
+) -> QueueStatus:
     now = time.time()
     queue = queue_of(state)
     starts = {"request": _request_starts(state), "case": _backlog_starts(queue)}
     waits = {kind: now - min([now, *times]) for kind, times in starts.items()}
     problems = [Problem(kind=blockage.kind, text=blockage.text) for blockage in blockages(state)]
-    if not is_led and not state.resting:
+    if damage is not None:  # no leader can help with that
+        problems.insert(0, Problem(kind="damaged", text=str(damage)))
+    elif not is_led and not state.resting:
         problems.insert(0, Problem(kind="no_leader", text=NO_LEADER))
     for kind, seconds in waits.items():
         if max_wait is not None and seconds > max_wait:

@@ -260,6 +260,5 @@ class RunLoader:
             await asyncio.to_thread(self._shipping.know, *state.policies)
             return state, past
         except Damaged as damaged:
-            self._runs.feed(run).begin(damaged.state, EventHistory(damaged.events))
-            self._runs.feed(run).end(damaged)
+            self._runs.feed(run).end_at(damaged.state, EventHistory(damaged.events), damaged)
             raise

@@ -21,7 +21,7 @@ from hexdag_lab.core.machine.events import AnyEvent
 from hexdag_lab.core.machine.queues.table import is_stage
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.studies.state import StudyState
-from hexdag_lab.runtime.journal.journal import EventHistory
+from hexdag_lab.runtime.journal.journal import Damaged, EventHistory
 from hexdag_lab.scores.metrics import Metrics
 from hexdag_lab.worker.context import Note, Notes
 
@@ -64,6 +64,11 @@ class Feed:
     def deleted(self) -> bool:
         """Whether this is a placeholder for a deleted run. If so, `broken` says who deleted it."""
         return self.ended and not self.state.started and isinstance(self.broken, Refused)
+
+    @property
+    def damage(self) -> Damaged | None:
+        """What is wrong with the run's journal, if `state` only has the part before that."""
+        return self.broken if isinstance(self.broken, Damaged) else None
 
     @property
     def needed(self) -> bool:
@@ -245,6 +250,12 @@ class Feed:
         for observer in observers:
             observer.end()
         self.interrupt(why)
+
+    def end_at(self, state: RunState, past: EventHistory, why: Exception) -> None:
+        """Show the readable part of a damaged run, and end. Nobody sees that state without the error."""
+        with self._lock:
+            self.broken, self.events, self.state = why, past, state
+        self.end(why)
 
     def observe(self, fn: Observe, notes: bool = False) -> Callable[[], None]:
         """Call `fn(event)` for each event from now on, and for each note if asked to; the returned function ends

@@ -202,7 +202,7 @@ class FollowedRuns:
             try:
                 state, past = await self._journal.state(run)
             except Damaged as damaged:
-                feed.begin(damaged.state, EventHistory(damaged.events))
+                feed.end_at(damaged.state, EventHistory(damaged.events), damaged)
                 raise
         await asyncio.to_thread(self._shipping.know, *state.policies)
         feed.show_log(await kept_log(self._store, run))

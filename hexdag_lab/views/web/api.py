@@ -346,6 +346,8 @@ class _Add(_QueueHandler):
     def _add(self) -> dict[str, Any]:
         asked = self.read_fields("queue", "cases", "key", "done")
         queue = self.open_queue(asked["queue"])
+        if (damage := queue.feed.damage) is not None:  # a 503, so that the sender tries again after the repair
+            raise StoreUnavailable(str(damage))
         try:
             keys = list(keyed_cases(asked["cases"], asked.get("key")))
             added = queue.add(asked["cases"], asked.get("key"), asked.get("done", False), by=self.agent)
@@ -413,7 +415,8 @@ class _MonitoringHandler(_QueueHandler):
         led = {row.id for row in rows if row.led}
         queues: list[QueueStatus] = []
         for name in self.get_query_arguments("queue") or names:
-            queues.append(queue_status(self.open_queue(name).state, is_led=name in led, max_wait=max_wait))
+            queue = self.open_queue(name)
+            queues.append(queue_status(queue.state, is_led=name in led, max_wait=max_wait, damage=queue.feed.damage))
         return {"ok": all(status["ok"] for status in queues), "queues": queues}
 
 
