@@ -128,6 +128,8 @@ test-frameworks: install ## tools under the newest agent frameworks
 		tests/tools/test_framework_speakers.py tests/queues/test_colleagues_edits.py tests/tools/test_mcp_errors.py
 	.venv-frameworks/bin/python -m pytest --timeout 600 tests/tools/test_teams.py
 	.venv-teams/bin/python -m pytest --timeout 600 tests/tools/test_teams.py
+	for group in frameworks more-frameworks teams crewai; do \
+		.venv-$$group/bin/python -m pytest --timeout 600 tests/tools/test_framework_diffs.py || exit; done
 	.venv-more-frameworks/bin/python -m pytest --timeout 600 tests/model_calls/test_bedrock.py \
 		tests/model_calls/test_uncounted.py tests/tools/test_unlisted.py tests/worker/test_unlisted_frameworks.py
 	@# CAMEL and Langroid bring the oldest psutil and rich that we allow.
