@@ -5,9 +5,9 @@ from collections import Counter
 import pytest
 
 from hexdag_lab.core.machine import invariants
-from hexdag_lab.core.machine.queues import commands, listening, requests
+from hexdag_lab.core.machine.queues import commands, edits, listening, requests
 from hexdag_lab.core.machine.queues.groups import waiting_messages
-from hexdag_lab.core.machine.steps import receives
+from hexdag_lab.core.machine.steps import decisions, receives
 from hexdag_lab.testing.world import WorldBroken
 from tests.depth import either
 from tests.simulation.queue_world.group_world import GroupWorld
@@ -18,6 +18,8 @@ SEEDS = either(range(8), range(400))
 PLAYED = (
     "messages received",
     "messages edited",
+    "read messages edited",
+    "repeats on a yes",
     "silences",
     "results replayed",
     "StepsRepeated",
@@ -60,6 +62,8 @@ FAULTS = {
     "a deadline wakes nobody": (listening, "ready_listeners", lambda *_: [], "sleeps through"),
     "a retry forgets all silences": (commands, "silences_to_forget", all_silences, "a replay of|reads other"),
     "a request is not replaced": (requests, "_replace_request", never, "has not shown"),
+    "an edit replaces no request": (edits, "edits_since", lambda *_: [], "has not shown the edit"),
+    "a repeat overlooks a message": (decisions, "has_news", lambda *_, besides: False, "has not shown"),
 }
 
 

@@ -13,6 +13,7 @@ from hexdag_lab.core.machine.queues.edits import edits_since
 from hexdag_lab.core.machine.queues.groups import earlier_cases, messages_of, with_messages
 from hexdag_lab.core.machine.queues.table import queue_of
 from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.steps.decisions import first_of
 from hexdag_lab.core.proposals.tool_call import ProposedCall
 from hexdag_lab.core.runs.case_fields import WHOLE_VALUE
 from hexdag_lab.core.runs.question import Question
@@ -118,7 +119,7 @@ def _edit_text(message: Case, call: ProposedCall, names: list[str]) -> MessageTe
 
 
 def doubted_call(state: RunState, question: Question) -> ProposedCall | None:
-    """Return the call that an open "was it done?" is about, with the messages that wait now; None without a group."""
+    """Return the call that an open "was it done?" is about, with its messages as they are now; None without a group."""
     step = state.steps.entries.get(question.ask.step)
     if step is None or step.id not in state.steps.waits or not step.intent.place.stage:
         return None
@@ -127,7 +128,8 @@ def doubted_call(state: RunState, question: Question) -> ProposedCall | None:
     if not queue_of(state).cases[place.item].group:
         return None
     call = ProposedCall(step.node, place.item, place.scope, intent.name, intent.arguments, intent.digest, intent.code)
-    return with_messages(queue_of(state), replace(call, is_private=intent.is_private))
+    tried = first_of(state, state.steps.entries.get(question.ask.sent, step))
+    return with_messages(queue_of(state), replace(call, is_private=intent.is_private), tried_in=tried.seq)
 
 
 def split_message(value: Any, group: str) -> MessageText:

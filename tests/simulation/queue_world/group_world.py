@@ -132,7 +132,7 @@ class GroupPeople(QueuePeople):
                 self._interfere(event)
 
     def _interfere(self, event):
-        """Messages and second thoughts come at the worst moments: at a deadline, a yes, a wait or a cancel."""
+        """Messages and second thoughts come at the worst moments: at a deadline, a yes, its use, a wait or a cancel."""
         home, rng = self._home, self._rng
         match event:
             case ev.CaseListens() if rng.random() < 0.3 and event.due is not None:
@@ -140,7 +140,11 @@ class GroupPeople(QueuePeople):
             case ev.ProposalOpened() | ev.ProposalApplied() if rng.random() < 0.3:
                 if (call := home.state.proposals[event.proposal].call) is not None:
                     self._write_to(call.item)
-            case ev.CasesMoved(state="listening") if rng.random() < 0.3:
+            case ev.StepReached(state="running") if event.step.needs_vote and rng.random() < 0.5:
+                home.later(0, home.fail_over)  # so that its outcome is unknown
+                if rng.random() < 0.3:
+                    self._write_to(event.step.place.item)
+            case ev.CasesMoved(state="listening") if rng.random() < 0.5:
                 fault = rng.choice([home.pool.kill_worker, home.fail_over, partial(self._retry, event.keys[0])])
                 home.later(rng.uniform(0, 3), fault)
             case ev.CaseEnded(state="cancelled") if rng.random() < 0.5 and not home.is_closing:

@@ -30,6 +30,9 @@ class LawOfGroups:
         self._views_of_steps = {}
         self._shown = {}  # by request: the event that has made it, and the keys of its messages
         self._sleeps_since = {}
+        self._read = defaultdict(list)  # by key: the keys of the messages that it has received
+        self._edited_at = defaultdict(list)  # by key: the events that have edited it after a case had read it
+        self._requests = {}  # by idempotency key: the request whose yes its latest vote has used
 
     def _line(self, key):
         group = self._groups[key]
@@ -44,8 +47,7 @@ class LawOfGroups:
         self._state = evolve(self._state, event)
         match event:
             case ev.CasesAdded():
-                for case in event.cases:
-                    self._note_arrival(case, event.seq)
+                self._note_offers(event)
             case ev.CasesLeased():
                 for key in event.keys:
                     self._check_turn(key)
@@ -64,12 +66,23 @@ class LawOfGroups:
                 shown = messages_of(self._state.queue, event.proposal.call)
                 self._shown[event.proposal.id] = event.seq, [message.key for message in shown]
             case ev.StepReached(state="running") if event.request in self._shown:
+                self._requests[event.call] = event.request
                 self._check_request(event.step.place.item, event.request)
+            case ev.StepReached(state="running") if event.step.needs_vote and event.call in self._requests:
+                self._counts["repeats on a yes"] += 1
+                self._check_request(event.step.place.item, self._requests[event.call])
             case ev.StepReached() if event.step.kind == "receive" and not (event.step.message or event.replays):
                 self._check_silence(event.step, event.outcome.seconds)
             case ev.StepEnded() if event.outcome.state == "done" and event.step in self._views_of_steps:
                 key, view = self._views_of_steps[event.step]
                 self._acted_on[key] = max(view, self._acted_on.get(key, ()), key=len)
+
+    def _note_offers(self, event):
+        for case in event.cases:
+            self._note_arrival(case, event.seq)
+        for edit in event.edits:
+            self._counts["read messages edited"] += 1
+            self._edited_at[edit.key].append(event.seq)
 
     def _note_arrival(self, case, seq):
         require(case.key not in self._over, f"{case.key} takes a new value after its end")
@@ -93,6 +106,7 @@ class LawOfGroups:
         if message:
             require(message not in self._begun, f"{message} starts a case and is received")
             self._over.add(message)
+            self._read[key].append(message)
             self._received[key].append(self._values[message])
 
     def _check_silence(self, step, waited):
@@ -120,13 +134,19 @@ class LawOfGroups:
         self._retries[key] += 1
 
     def _check_request(self, key, request):
-        """Only the first start counts. A repeat of it is the same action."""
-        made_at, shown = self._shown.pop(request)
+        """A repeat is checked like the first start. Only the first edit of a message has to replace a request."""
+        made_at, shown = self._shown[request]
         waiting = self._messages_for(key)
         self._counts["actions with messages"] += bool(waiting)
         for message in waiting:
             is_shown = message in shown and self._arrived_at[message] < made_at
             require(is_shown, f"{key} acts, and {request} has not shown {message}")
+        asked_at, _ = self._shown[self._state.proposals[request].call.original or request]
+        for message in self._read[key]:
+            require(self._arrived_at[message] < made_at, f"{key} acts, and {request} has not shown {message}")
+        for message in (key, *self._read[key]):
+            edited_at = next((seq for seq in self._edited_at[message] if seq > asked_at), 0)
+            require(edited_at < made_at, f"{key} acts, and {request} has not shown the edit of {message}")
 
     # -- the workers
 

@@ -5,7 +5,7 @@ A case keeps the value that it has read. An edit of that is only stored beside i
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection
 from dataclasses import replace
 from itertools import chain
 
@@ -13,7 +13,7 @@ from hexdag_lab.core.proposals.tool_call import EditedField
 from hexdag_lab.core.runs.case_fields import edited_fields
 from hexdag_lab.core.runs.cases import CaseRecord, NewCase
 
-from .groups import waiting_messages
+from .groups import received_messages, waiting_messages
 from .state import QueueState
 
 
@@ -34,11 +34,6 @@ def edit_of(queue: QueueState, message: CaseRecord, offered: NewCase) -> NewCase
         return None
     fields = edited_fields(latest, offered, queue.terms.ignore)
     return replace(offered, edited=fields) if fields else None
-
-
-def received_messages(queue: QueueState, case: CaseRecord) -> Iterator[CaseRecord]:
-    """Yield the messages that a case has received, the oldest first. Some may be small rows."""
-    return (queue.row(receive.message) for receive in case.receives if receive.message)
 
 
 def edits_since(queue: QueueState, case: CaseRecord, seq: int = 0) -> list[EditedField]:

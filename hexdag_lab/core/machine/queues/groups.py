@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
+from math import inf
 
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.tool_call import ProposedCall
@@ -30,13 +31,26 @@ def waiting_messages(queue: QueueState, case: CaseRecord) -> Iterator[CaseRecord
             yield queue.cases[key]
 
 
-def with_messages(queue: QueueState, call: ProposedCall) -> ProposedCall:
-    """Return the call of a case with the messages that wait behind that case now."""
+def received_messages(queue: QueueState, case: CaseRecord) -> Iterator[CaseRecord]:
+    """Yield the messages that a case has received, the oldest first. Some may be small rows."""
+    return (queue.row(receive.message) for receive in case.receives if receive.message)
+
+
+def with_messages(queue: QueueState, call: ProposedCall, *, tried_in: float = inf) -> ProposedCall:
+    """Return the call of a case with the messages that wait behind that case now.
+
+    If a try in the event `tried_in` may have acted, it also has those that came later and were received."""
     case = queue.cases[call.item]
-    first = next(waiting_messages(queue, case), None)
-    if first is None:
+    received = received_messages(queue, case)
+    shown = queue.case(call.first_message)  # by the request that this one replaces
+    if shown is not None and shown.received_by:
+        tried_in = shown.arrived_in - 1
+    keys = [message.key for message in received if message.arrived_in > tried_in]
+    if (first := next(waiting_messages(queue, case), None)) is not None:
+        keys += [first.key, queue.lines[case.group][-1]]
+    if not keys:
         return call
-    return replace(call, first_message=first.key, last_message=queue.lines[case.group][-1])
+    return replace(call, first_message=keys[0], last_message=keys[-1])
 
 
 def messages_of(queue: QueueState, call: ProposedCall) -> list[CaseRecord]:

@@ -38,7 +38,7 @@ def _step_reached(state: RunState, e: ev.StepReached) -> RunState:
         scope = scope._replace(expected=())
     if entry.request and (superseded or entry.is_taken_as_done or scope.passed_over):
         scope = scope._replace(passed_over=_passed_over(current, entry, superseded))
-    if entry.state == "waiting" and entry.request in state.proposals:
+    if entry.request in state.proposals and not entry.is_replay:
         scope = _with_vote(scope, entry)
     if e.step.kind not in _NO_TOOLS:
         steps = note_marked(steps, e.node, e.step.name)

@@ -215,7 +215,7 @@ class ScopeRecord(NamedTuple):
         expected_calls: The ids of the model calls that its unchanged code should send again, to get their answers.
         passed_over: The keys of the actions that were taken as done, or superseded with no call in their place.
         arrivals: By key, for the steps that ran side by side. They follow from the events, also in old journals.
-        votes: By the digest of a call, the ids of the steps in all passes that have waited for a request on it.
+        votes: By the digest of a call, the steps in all passes that have waited for a vote on it, or used one.
     """
 
     item: Any = None

@@ -29,7 +29,7 @@ from hexdag_lab.core.runs.steps import MAX_ARGUMENTS, StepGrant, StepIntent, Ste
 from hexdag_lab.core.runs.value import ValueRef
 
 from .announced import AGAIN, ONLY_REPLAY, AnnouncedStep, drop
-from .decisions import Lapse, rejections_of, why_lapsed
+from .decisions import Lapse, first_of, rejections_of, why_lapsed
 from .doubts import Doubt, ask_about, doubt_about, is_harmless_to_repeat, shared_question
 from .equal_calls import match_by_injected
 from .flagged_errors import flagged_try
@@ -337,9 +337,16 @@ class AnnouncedCall(AnnouncedStep):
             earlier_no=describe_objections(rejections[0]) if rejections else "",
         )
         if intent.place.stage:
-            call = with_messages(queue_of(self.step.state), call)
+            call = self._with_messages(call)
         self.record("waiting", request=open_tool_vote(self.step, call))
         return self._follow_vote(self.step.state.steps.entries[intent.id])
+
+    def _with_messages(self, call: ProposedCall) -> ProposedCall:
+        state = self.step.state
+        tried = last_try(self.current, self.intent)
+        if tried is None or not tried.may_have_acted:
+            return with_messages(queue_of(state), call)
+        return with_messages(queue_of(state), call, tried_in=first_of(state, tried).seq)
 
     def _done_before(self, earlier: EarlierCall | None) -> tuple[str, ...]:
         actions = list({entry.action_key: entry for entry in self.current.actions()}.values())
