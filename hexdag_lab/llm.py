@@ -363,11 +363,11 @@ class LLMAgent(Agent):
         return change.with_intent(is_requested=True)
 
 
-def _matching(patterns: Sequence[str], dag: Dag) -> list[str]:
-    """The nodes that have one of these names, or match one as a pattern."""
+def _matching(patterns: Sequence[str], names: Iterable[str]) -> list[str]:
+    """The names that are among these, or match one as a pattern."""
     if not patterns:
         return []
-    return [name for name in dag.entries if name in patterns or any(fnmatchcase(name, each) for each in patterns)]
+    return [name for name in names if name in patterns or any(fnmatchcase(name, each) for each in patterns)]
 
 
 def _as_planned(name: str) -> str:
@@ -376,11 +376,12 @@ def _as_planned(name: str) -> str:
 
 
 def _watched(watches: Sequence[str], dag: Dag) -> list[str]:
-    return [node for name in watches for node in _matching([name], dag) or _matching([_as_planned(name)], dag)]
+    names = list(dag.entries)
+    return [node for name in watches for node in _matching([name], names) or _matching([_as_planned(name)], names)]
 
 
 def _nodes_read(mind: Mind, dag: Dag) -> list[str]:
-    return sorted({*_matching(mind.reads, dag), *_watched(mind.watches, dag)}, key=natural)
+    return sorted({*_matching(mind.reads, dag.entries), *_watched(mind.watches, dag)}, key=natural)
 
 
 def _stages_read(mind: Mind, run: RunView) -> list[str]:
@@ -418,7 +419,7 @@ def _may_not_read(agent: str, node: str) -> str:
 def _results_read(context: Context, mind: Mind) -> tuple[dict[str, Any], list[str]]:
     """The results that an agent reads, by node, and the part of the prompt that says which ones are missing."""
     run = context.run
-    others = [each for each in mind.reads if not _matching([each], run.state.dag)]
+    others = [each for each in mind.reads if not _matching([each], run.state.dag.entries)]
     # An input is read only by its exact name, so that reads="*" shows no more than it did.
     values = {name: masked(name, read_input(run, name)) for name in others if name in run.state.inputs}
     missing = [f"{each} is not in the graph" for each in others if each not in values]
@@ -629,7 +630,11 @@ class Proposes(Watcher):
         return not has_recording and self._is_watched(event, state)
 
     def _is_watched(self, event: AnyEvent, state: RunState) -> bool:
-        return event.kind in _RESULT_EVENTS and event.node in _watched(self.mind.watches, state.dag)
+        if event.kind not in _RESULT_EVENTS or event.node is None:
+            return False
+        # Each watcher asks this for each result, so a large graph is searched only for a likely one.
+        likely = [name for name in self.mind.watches if _matching([name, _as_planned(name)], [event.node])]
+        return bool(likely) and event.node in _watched(likely, state.dag)
 
     def is_full(self, change: Changeset, agent: str, state: RunState) -> bool:
         most_new = MAX_NEW_IN_PLAN if self.mind.plans else MAX_NEW

@@ -151,6 +151,18 @@ def test_an_answer_may_have_a_title(serve: Serve, given: dict[str, Any], title: 
 
 
 @NEEDS_MODELS
+def test_a_model_that_does_not_vote_has_no_weight_unless_it_has_a_vote_function() -> None:
+    model = {"model": "m", "url": "http://127.0.0.1:9/v1", "votes": False}
+    with new_lab(hx.Unanimous()) as lab:
+        lab.add_agent(hx.LLMAgent("planner", **model))
+        lab.add_agent(hx.LLMAgent("critic", vote=lambda context: True, **model))
+        run = lab.start(hx.Dag.of(alert))
+        proposal = run.propose(run.dag.add_node(later))
+        assert proposal.wait(PATIENCE) == "APPLIED"
+        assert dict(proposal.tally.weights) == {"critic": 0.5, "executor": 0, "planner": 0}
+
+
+@NEEDS_MODELS
 def test_the_title_is_no_part_of_a_recordings_key(serve: Serve, tmp_path: Any) -> None:
     tape = tmp_path / "answers.jsonl"
     with new_lab("autopilot") as lab:

@@ -2,14 +2,24 @@
 
 from __future__ import annotations
 
+import asyncio
 import threading
 from collections.abc import Iterator
+from dataclasses import replace
+from operator import length_hint
 from typing import Any
 
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.persistent.overlay import LayeredMap
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Effect, Proposal, ProposalState
+from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.runtime.agents import agent_runner
+from hexdag_lab.runtime.agents.agent_runner import AgentFunctions, AgentRunner, Door
+from hexdag_lab.runtime.publish.run_view import RunView
 from tests.runtime.kit import PATIENCE, until
 
 
@@ -78,6 +88,37 @@ def test_a_voter_that_has_waited_sees_the_run_as_it_is_by_then(released: threadi
         released.set()
         last.wait(PATIENCE)
     assert seen == [1, 4, 4]
+
+
+def test_an_answer_that_began_before_a_new_vote_does_not_count_for_it(released: threading.Event) -> None:
+    gates = iter([released])
+
+    def vote(context: Any) -> str:
+        if (gate := next(gates, None)) is None:
+            return "reject"
+        gate.wait(PATIENCE)
+        return "approve"
+
+    ballots: list[Any] = []
+    first = Proposal("p", "dana", hx.Changeset.on(hx.Dag.of()), 1, state=ProposalState.OPEN, effect=Effect())
+    proposals = [first]
+
+    def view(run: str) -> RunView:
+        seats = FrozenDict({"critic": Seat("critic", desk="here")})
+        return RunView(RunState(run, seats=seats, proposals=LayeredMap({"p": proposals[-1]})), lambda *_: None)
+
+    async def ask_twice() -> None:
+        desk = AgentRunner(Door(lambda _, said: ballots.append(said.choice), None, view, None), None, "here")
+        desk.register("critic", AgentFunctions(vote))
+        slow = asyncio.create_task(desk._ask("run", "p", "critic"))
+        await asyncio.to_thread(until, lambda: not length_hint(gates))
+        proposals.append(replace(first, effect=Effect(asked=1)))
+        await desk._ask("run", "p", "critic")
+        released.set()
+        await slow
+
+    asyncio.run(ask_twice())
+    assert ballots == ["reject"]
 
 
 def test_votes_that_fail_at_the_same_time_suspend_nobody() -> None:

@@ -237,12 +237,14 @@ class AgentRunner:
         """Waits for a place, and asks an agent for its ballot unless the vote has been decided meanwhile."""
         try:
             own = await self._ours(run, agent, lambda state: _has_voted(state, proposal, agent))
+            if own is None:
+                return
             await self._places.free.acquire()
         finally:
             self._unbegun_votes.discard((run, proposal, agent))
         try:
             view = self._door.view(run).seen_by(agent)
-            if own is not None and not _has_voted(view.state, proposal, agent):
+            if not _has_voted(view.state, proposal, agent):
                 await self._call_vote(own, view, proposal, agent)
         finally:
             self._places.free.release()
@@ -260,10 +262,10 @@ class AgentRunner:
             answer = await _call(own.vote, own.seconds or VOTE_SECONDS, context)
             said = _cast(answer if isinstance(answer, Ballot) else Ballot(answer), proposal, agent)
         except Exception as error:  # an agent's own code: its error makes it absent
-            if self._was_tested_since(view, proposal) or _has_voted(self._door.view(run).state, proposal, agent):
+            if self._is_asked_again(view, proposal) or _has_voted(self._door.view(run).state, proposal, agent):
                 return None
             return self._absent(run, proposal, agent, _text(error), overlaps=self._overlaps(run, agent, began))
-        if self._was_tested_since(view, proposal):
+        if self._is_asked_again(view, proposal):
             return None
         if self._is_reviewer(run, agent):
             return self._door.put(run, ms.Reviewed(said.at, proposal, agent, said.choice, said.reason))
@@ -274,11 +276,11 @@ class AgentRunner:
             await asyncio.wrap_future(self._door.command(run, said))
         return None
 
-    def _was_tested_since(self, view: RunView, proposal: str) -> bool:
-        """Whether a test has ended since `view`. The agent is then asked again, and its first answer is void."""
-        # A slow first answer must not replace the second.
+    def _is_asked_again(self, view: RunView, proposal: str) -> bool:
+        """Whether a test has ended, or a new vote has begun, since `view`. The agent's first answer is then void."""
+        # A slow first answer must neither replace the second, nor spare the agent that call.
         now = self._door.view(view.id).state.proposals.get(proposal)
-        return now is not None and now.tests_ended != view.state.proposals[proposal].tests_ended
+        return now is not None and _round_of(now) > _round_of(view.state.proposals[proposal])
 
     def _is_reviewer(self, run: str, agent: str) -> bool:
         state = self._door.view(run).state
@@ -617,6 +619,11 @@ NOT_HERE = "the process that added it has ended, and its function could not be s
 
 def _proposal_id(run: str, agent: str, seq: int) -> str:
     return f"{run}/{agent}-{seq}"
+
+
+def _round_of(proposal: Proposal) -> tuple[int, int]:
+    """What grows each time that a proposal's agents are asked to vote again."""
+    return proposal.tests_ended, 0 if proposal.effect is None else proposal.effect.asked
 
 
 def _has_voted(state: RunState, proposal: str, agent: str) -> bool:
