@@ -45,10 +45,12 @@ from hexdag_lab.core.machine.execution.lost_results import lost
 from hexdag_lab.core.machine.execution.run_control import is_idle_queue
 from hexdag_lab.core.machine.explain.diffs import version_code
 from hexdag_lab.core.machine.explain.dry_runs import status_text
+from hexdag_lab.core.machine.explain.forks import left_behind
 from hexdag_lab.core.machine.explain.pass_cost import versions_cost
 from hexdag_lab.core.machine.explain.story import OrderedEvent, chronicle, story
 from hexdag_lab.core.machine.explain.work import version_at_end
 from hexdag_lab.core.machine.proposals import other_results
+from hexdag_lab.core.machine.proposals.new_code import without_later_versions
 from hexdag_lab.core.machine.proposals.tool_voters import is_left_to_agents
 from hexdag_lab.core.machine.state import RunState, Version
 from hexdag_lab.core.proposals.steer import GRACE, End, Move
@@ -100,7 +102,8 @@ from .notebook.live_graph import REPEAT_AT_ONCE, LiveGraph, check_other_follower
 from .proposal import ProposalHandle, ProposalOptions, submit
 from .question import QuestionHandle
 from .queues.refusals import refuse_in_queue
-from .results import STORED_WITHIN, has_all_results, outcome, remake_lost, results_of, warn_of_outdated
+from .reloading import reload_change
+from .results import STORED_WITHIN, has_all_results, outcome, remake_lost, results_of, warn_of_outdated, warn_user
 from .source_change import TextEditor, changeset_of, source_of, state_after, stored_functions
 from .spending import SpendingAnswers
 from .study.opening import agents_for, mention_waiting_reviews, open_study
@@ -630,7 +633,8 @@ class Run:
         """Propose new code for the node with the function's name, and for nodes made from it with `as_node`.
 
         Running nodes finish with the old code. Failed ones run again, even if the code is the same. A finished node
-        keeps its result, which is then stale.
+        keeps its result, which is then stale. The run's catalog gets the new code too, as do open proposals and nodes
+        that are added during the vote.
 
         Args:
             fn: The function as it is now.
@@ -641,18 +645,18 @@ class Run:
             title: The heading of its card.
 
         Raises:
-            UnknownNode: If no node has this function.
+            UnknownNode: If neither a node nor the run's catalog has this function.
             UnboundParameter: If the function lacks a parameter that an edge fills.
 
         Example:
             >>> run.reload(fit, rerun=True).wait()
         """
         state = self.state
-        change = reloaded(state.dag, fn, bool(rerun))
+        change = reload_change(self._connection, state, fn, rerun=bool(rerun))
         if (spec := spec_of(fn)).name in change.changed:
             for remark in dead_defaults(state.dag.nodes[spec.name], spec):
                 warnings.warn(remark, stacklevel=2)
-        if not change.empty:
+        if change.nodes or change.edges:
             return self.propose(
                 change,
                 by=by,
@@ -663,8 +667,8 @@ class Run:
         again = other_results.run_again(state, nodes_of(state.dag, fn), bool(rerun))
         return self.proposed(
             by,
-            self._connection.shipping.restoring(state.dag, fn, again),
-            reason or "once more",
+            replace(self._connection.shipping.restoring(state.dag, fn, again), reloads=change.reloads),
+            reason or (f"new code for {', '.join(change.operations)}" if change.operations else "once more"),
             in_reply_to=in_reply_to,
             title=title,
         )
@@ -1294,6 +1298,7 @@ class Run:
         """Start a new run with this run's graph, inputs and finished results.
 
         It inherits all actions that this run has taken, even after the point of the fork, and no answer or vote.
+        Open proposals and holds stay behind, and a warning names them.
 
         Args:
             at: Start from the state after this event. Any other value is taken as `change`.
@@ -1312,14 +1317,17 @@ class Run:
             at, change = None, at
         state = self.state if at is None else self.at(at).state
         if version is not None:
-            state = self._in_version(state, version)
+            state = without_later_versions(self._in_version(state, version), self.version(version).number)
         if change is not None:
             if isinstance(change, Changeset | Dag):
                 changeset = changeset_of(self.state, change, self._connection.given.get(self.id))
             else:
-                changeset = reloaded(state.dag, change)
+                changeset = reload_change(self._connection, state, change, rerun=False)
             state = state_after(state, self._connection.shipping.changeset(changeset))
-        return Run(self._connection, runs.fork(self._connection, state, run_id))
+        fork = Run(self._connection, runs.fork(self._connection, state, run_id))
+        if version is None and (text := left_behind(state, fork.id)):
+            warn_user(text, UserWarning)
+        return fork
 
     # -- history
 

@@ -10,8 +10,11 @@ from dataclasses import replace
 from hexdag_lab.core.base.errors import Refused, SchemaError
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.reloads import Reload
+from hexdag_lab.core.dag.subgraphs import Subgraphs
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.execution.pruning import to_make_again
+from hexdag_lab.core.machine.proposals.new_code import reloads_since
 from hexdag_lab.core.machine.proposals.other_results import restored
 from hexdag_lab.core.machine.proposals.outcomes import lessons
 from hexdag_lab.core.machine.state import RunState
@@ -64,6 +67,8 @@ def start(
     is_fork: bool = False,
     dry_run: DryRun | None = None,
     queue: QueueTerms | None = None,
+    reloads: tuple[Reload, ...] = (),
+    subgraphs: Subgraphs | None = None,
 ) -> str:
     """Start a run of a shipped graph, and return its id.
 
@@ -111,6 +116,8 @@ def start(
             is_fork=is_fork,
             dry_run=dry_run,
             queue=queue,
+            reloads=reloads,
+            subgraphs=subgraphs or FrozenDict(),
             operations=connection.catalog.listed,
             known=FrozenDict(known or {}),
             fence=fence,
@@ -173,6 +180,8 @@ def fork(connection: Connection, state: RunState, run_id: str | None) -> str:
         done=done,
         goal=state.discussion.goal,
         is_fork=True,
+        reloads=tuple(reloads_since(state, 0)),
+        subgraphs=state.versions[-1].subgraphs,
         dry_run=state.dry_run,
         known={name: replace(restored(state.nodes[name], 0), result=None) for name in done},
     )

@@ -44,6 +44,7 @@ from hexdag_lab.core.dag.code_change import reloaded, with_code_of
 from hexdag_lab.core.dag.conflict import Conflict
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import CALLBACKS, MODELS, REPLACED, SOURCE, NodeSpec
+from hexdag_lab.core.dag.subgraphs import remaining
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.run import is_set_by_hand
 from hexdag_lab.pickling.encrypted_code import from_blob, without_key
@@ -321,4 +322,7 @@ def state_after(state: RunState, change: Changeset) -> RunState:
     for name in by_hand & nodes.keys():
         if ups := sorted(dag.dependencies(name) & again):
             nodes[name] = nodes[name]._replace(stale=f"its input {ups[0]} ran again")
-    return state._replace(dag=dag, nodes=LayeredMap(nodes))
+    latest = state.versions[-1]
+    subgraphs = remaining(latest.subgraphs.updated(fitting.subgraphs), dag)
+    latest = latest._replace(reloads=(*latest.reloads, *fitting.reloads), subgraphs=subgraphs)
+    return state._replace(dag=dag, nodes=LayeredMap(nodes), versions=(*state.versions[:-1], latest))

@@ -327,7 +327,7 @@ class RunContext:
                 source = None if is_text(change.new) else with_tools(source_of_node(change.new), change.new)
                 change = NodeChange(change.old, change.new.shipped(digest, source))
             nodes[name] = change
-        return Changeset(changeset.base, nodes, changeset.edges, changeset.handling, results=changeset.results)
+        return changeset.for_node(nodes)
 
     def wait_for(self, proposal: Proposed | str) -> str:
         """Wait for the decision on a proposal.

@@ -43,7 +43,7 @@ def with_current_code(changeset: Changeset) -> Changeset:
         name: change if change.new is None else NodeChange(change.old, _as_proposed(change.new))
         for name, change in changeset.nodes.items()
     }
-    return Changeset(changeset.base, nodes, changeset.edges, changeset.handling, results=changeset.results)
+    return changeset.for_node(nodes)
 
 
 def _as_proposed(spec: NodeSpec) -> NodeSpec:

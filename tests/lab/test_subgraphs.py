@@ -125,3 +125,51 @@ def test_one_change_cannot_have_two_with_one_name(flow: SimpleNamespace, second:
 def test_its_name_must_be_able_to_begin_a_nodes_name(flow: SimpleNamespace, name: str) -> None:
     with pytest.raises(hx.InvalidName, match="subgraph"):
         flow.dag.merge_subgraph("region", hx.Dag.of(flow.load), name=name)
+
+
+def asia(run: hx.Run, *nodes: object) -> hx.Changeset:
+    return hx.Changeset.on(run.dag).add_subgraph("region", hx.Dag.of(*nodes), name="asia")
+
+
+@pytest.mark.parametrize("at_once", [False, True])
+def test_a_run_takes_no_second_one_with_the_same_name(lab: hx.Lab, flow: SimpleNamespace, at_once: bool) -> None:
+    lab.add_agent(hx.Agent("scout"))
+    run = lab.start(flow.dag)
+    run.wait(30)
+    other = asia(run, hx.NodeSpec("other", lambda: 1))
+    second = run.propose(other, by="scout") if at_once else None
+    run.propose(asia(run, flow.load))
+    if second is None:
+        second = run.propose(other)
+    elif second.state == "OPEN":
+        second.vote("dana", "approve")
+    assert second.state == "REJECTED"
+    assert "already has a subgraph 'asia'" in second.why
+
+
+def test_each_version_knows_its_subgraphs_through_removals_reverts_and_forks(
+    lab: hx.Lab, flow: SimpleNamespace
+) -> None:
+    scout = lab.add_agent(hx.Agent("scout"))
+    run = lab.start(flow.dag)
+    run.wait(30)
+    scout.propose_subgraph("region", hx.Dag.of(flow.load, flow.count), name="asia").vote("dana", "approve")
+    for change in (lambda: run.remove("asia_count"), lambda: run.revert(to=2), lambda: run.revert(to=1)):
+        run.wait(30)
+        assert change().state == "APPLIED"
+    whole = {"asia": ("asia_count", "asia_load")}
+    assert [version.subgraphs for version in run.versions] == [{}, whole, {"asia": ("asia_load",)}, whole, {}]
+    assert run.fork(version=2).versions[0].subgraphs == whole
+
+
+def test_a_node_proposes_one(pool: str) -> None:
+    def plans() -> None:
+        ctx = hx.context()
+        sub = hx.Dag.of(hx.NodeSpec("load", lambda: 2), hx.NodeSpec("twice", lambda load: 2 * load))
+        ctx.propose(hx.Changeset.on(ctx.dag).add_subgraph("plans", sub, name="asia"))
+
+    with hx.Lab(pool=pool, store="memory://", owner="dana") as lab:
+        run = lab.start(hx.Dag.of(plans))
+        run.wait_for_inbox(30)[0].vote("dana", "approve")
+        assert run.wait(30)["asia_twice"] == 4
+        assert run.versions[-1].subgraphs == {"asia": ("asia_load", "asia_twice")}

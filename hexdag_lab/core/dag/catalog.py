@@ -108,8 +108,7 @@ class Operation:
         needs = [self.needs] if isinstance(self.needs, str) else self.needs
         more = {} if self.cost is None else {"cost": self.cost}
         put(self, "spec", spec.but(name=self.name, requires=frozenset({*spec.requires, *needs}), deps=(), **more))
-        text = self.doc or inspect.getdoc(spec.fn) or ""
-        put(self, "doc", " ".join(text.partition("\n\n")[0].split()))
+        put(self, "doc", _first_paragraph(self.doc or inspect.getdoc(spec.fn) or ""))
         if self.params is not None and not is_model(self.params):
             raise SchemaError(f"operation {self.name}: params must be a pydantic model class, not {self.params!r}")
 
@@ -117,6 +116,18 @@ class Operation:
     def model(self) -> Any:
         """The pydantic model class of its parameters."""
         return self.params or _model_of(self.name, self.spec)
+
+    def with_code(self, stored: NodeSpec, fn: Any) -> Operation:
+        """Return this operation with reloaded code: a spec whose code is stored, and the function loaded from there.
+
+        :meta private:"""
+        has_own_doc = self.doc != _first_paragraph(inspect.getdoc(self.spec.fn) or "")
+        live = stored.but(fn=fn, code=stored.code)
+        operation = Operation(live, self.name, self.doc if has_own_doc else "", self.params, self.risk)
+        object.__setattr__(operation, "model", operation.model)  # it is read from the function
+        # Without the function, its nodes get the approved code, whatever the notebook's helpers are by then.
+        object.__setattr__(operation, "spec", operation.spec.but(fn=None, code=stored.code))
+        return operation
 
     @property
     def listed(self) -> Listed:
@@ -252,6 +263,10 @@ def _spec(value: Any, name: str) -> Any:
         return value.spec
     # A lambda's own name, "<lambda>", is not a valid node name.
     return NodeSpec(name, value) if name and isinstance(value, FunctionType) else value
+
+
+def _first_paragraph(text: str) -> str:
+    return " ".join(text.partition("\n\n")[0].split())
 
 
 def _words(text: str) -> set[str]:

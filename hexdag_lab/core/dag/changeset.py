@@ -16,13 +16,14 @@ Two edits of the same graph both apply, with the same result in either order, ex
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import astuple, dataclass, field, replace
+from dataclasses import astuple, dataclass, field, fields, replace
 from functools import partial
 from typing import Any, Literal
 
 from hexdag_lab.core.base.canon import digest, hash_of
 from hexdag_lab.core.base.codec import decode, encode, record, register
 from hexdag_lab.core.base.errors import CycleError, DagError, SchemaError, TypeMismatch, UnboundParameter
+from hexdag_lab.core.base.field_types import checked_as
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.titles import as_title
 from hexdag_lab.core.base.wording import counted, first_few
@@ -34,6 +35,7 @@ from .dag import Dag
 from .formats.spec_data import spec_from_data, spec_to_data
 from .intent import NO_INTENT, Intent, checked_intent
 from .node import NodeSpec, current, name_of
+from .reloads import Reload, renewed_operations
 from .structure.entry import Edge, Entry
 from .subgraphs import Subgraphs, checked_subgraphs, remaining, with_subgraph
 from .wiring import Wire
@@ -154,6 +156,8 @@ class Changeset:
     inputs: Mapping[str, Any] = field(default_factory=FrozenDict, kw_only=True)
     title: str = field(default="", compare=False, kw_only=True)
     intent: Intent = field(default=NO_INTENT, compare=False, repr=False, kw_only=True)
+    # which code replaces which, also in the run's catalog and in nodes that come while it is voted on
+    reloads: tuple[Reload, ...] = field(default=(), repr=False, kw_only=True)
     _digest: bytes = field(default=b"", init=False, repr=False)  # computed on first use
     _onto: Dag | None = field(default=None, init=False, repr=False)  # the graph object that `rebase` made `target` from
 
@@ -315,12 +319,25 @@ class Changeset:
         :meta private:"""
         return replace(self, intent=replace(self.intent, **facts))
 
+    def for_node(self, nodes: Mapping[str, NodeChange]) -> Changeset:
+        """Return the parts of this change that a running node may propose, with other specs.
+
+        :meta private:"""
+        return Changeset(self.base, nodes, self.edges, self.handling, results=self.results, subgraphs=self.subgraphs)
+
     # -- properties
 
     @property
     def empty(self) -> bool:
         """Whether it changes nothing."""
-        return not self.nodes and not self.edges and not self.results and not self.inputs
+        return not self.nodes and not self.edges and not self.results and not self.inputs and not self.operations
+
+    @property
+    def operations(self) -> list[str]:
+        """The operations of the run's catalog to which it gives other code, sorted.
+
+        :meta private:"""
+        return renewed_operations(self.reloads)
 
     @property
     def added(self) -> tuple[str, ...]:
@@ -386,7 +403,8 @@ class Changeset:
         results = [encode(FrozenDict(self.results))] if self.results else []
         inputs = ["inputs", encode(FrozenDict(self.inputs))] if self.inputs else []
         reruns = ["reruns", encode(FrozenDict(self.detailed_reruns))] if self.detailed_reruns else []
-        return hash_of((sorted(nodes), sorted(edges), sorted(handling), *results, *inputs, *reruns))
+        reloads = ["reloads", [reload.identity for reload in self.reloads]] if self.reloads else []
+        return hash_of((sorted(nodes), sorted(edges), sorted(handling), *results, *inputs, *reruns, *reloads))
 
     def __eq__(self, other: object) -> bool:
         if not isinstance(other, Changeset):
@@ -397,8 +415,8 @@ class Changeset:
         return hash(self.digest)
 
     def __reduce__(self) -> tuple[Any, ...]:
-        build = partial(Changeset, inputs=self.inputs, intent=self.intent, title=self.title, subgraphs=self.subgraphs)
-        return build, (
+        keywords = {one.name: getattr(self, one.name) for one in fields(self) if one.kw_only}
+        return partial(Changeset, **keywords), (
             self.base,
             self.nodes,
             self.edges,
@@ -416,6 +434,7 @@ class Changeset:
         lines = [f"+ {n}" for n in self.added] + [f"- {n}" for n in self.removed] + [f"~ {n}" for n in self.changed]
         lines += [f"+ {u} -> {d}" for u, d in self.edges_added] + [f"- {u} -> {d}" for u, d in self.edges_removed]
         lines += [f"{verb} {name}" for verb, names in self._other_results() for name in names]
+        lines += [f"~ {name} in the catalog" for name in self.operations]
         return "\n".join(lines) or "(no change)"
 
     def _other_results(self) -> list[tuple[str, list[str]]]:
@@ -442,6 +461,8 @@ class Changeset:
         )  # fmt: skip
         parts = [f"{sign}{counted(len(found), noun)}" for sign, noun, found in counts if found]
         parts += [f"{verb} {', '.join(n) if len(n) < 4 else f'{len(n)} nodes'}" for verb, n in self._other_results()]
+        if not parts and self.operations:
+            return f"new code for {first_few(self.operations, MAX_NAMED)} in the catalog"
         return ", ".join(parts) or "no change"
 
     def source_diff(self, dag: Dag) -> list[str]:
@@ -570,6 +591,8 @@ def _to_data(changeset: Changeset) -> dict[str, Any]:
     }
     if changeset.intent != NO_INTENT:
         data["intent"] = encode(changeset.intent)
+    if changeset.reloads:
+        data["reloads"] = encode(changeset.reloads)
     optional = {"results": changeset.results, "inputs": changeset.inputs, "subgraphs": changeset.subgraphs}
     return data | sources.to_data() | {name: encode(FrozenDict(values)) for name, values in optional.items() if values}
 
@@ -583,6 +606,8 @@ def _from_data(data: Mapping[str, Any]) -> Changeset:
     results: FrozenDict[Any] = decode(data["results"]) if "results" in data else FrozenDict()
     inputs: FrozenDict[Any] = decode(data["inputs"]) if "inputs" in data else FrozenDict()
     change = Changeset(bytes.fromhex(data["base"]), nodes, edges, handling, results=results, inputs=inputs)
+    if "reloads" in data:
+        change = replace(change, reloads=checked_as(tuple[Reload, ...], decode(data["reloads"]), "the reloads"))
     if "subgraphs" in data:
         change = replace(change, subgraphs=checked_subgraphs(decode(data["subgraphs"])))
     if "intent" in data:

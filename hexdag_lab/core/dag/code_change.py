@@ -112,11 +112,22 @@ def nodes_of(dag: Dag, fn: Any) -> list[str]:
     """The nodes that use a function, sorted."""
     new = spec_of(fn)
     named = [new.name] if new.name in dag else []
-    if isinstance(fn, NodeSpec) or new.code.name.endswith("<lambda>"):  # all lambdas of a module have that name
+    if isinstance(fn, NodeSpec):
         return named
-    mine = (new.code.name, new.code.module)
-    same = (name for name, spec in dag.nodes.items() if (spec.code.name, spec.code.module) == mine)
+    same = (name for name, spec in dag.nodes.items() if is_same_function(spec, new))
     return sorted({*named, *same})
+
+
+def is_same_function(old: NodeSpec, new: NodeSpec) -> bool:
+    """Whether two nodes have the same function by its name, in whatever form."""
+    if new.code.name.endswith("<lambda>"):  # all lambdas of a module have that name
+        return False
+    return (old.code.name, old.code.module) == (new.code.name, new.code.module)
+
+
+def reloaded_spec(old: NodeSpec, fn: Any) -> NodeSpec:
+    """One node with a function's current code, as `reloaded` would leave it."""
+    return _renewed(old, current(spec_of(fn)), fn)
 
 
 def _without_overruled(old: NodeSpec, new: NodeSpec) -> NodeSpec:

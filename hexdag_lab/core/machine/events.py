@@ -17,6 +17,8 @@ from hexdag_lab.core.dag.catalog import Listed
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.conflict import Conflict
 from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.reloads import Reload
+from hexdag_lab.core.dag.subgraphs import Subgraphs
 from hexdag_lab.core.proposals.proposal import Check, Effect, Judgement, Proposal
 from hexdag_lab.core.runs.agent_calls import Call
 from hexdag_lab.core.runs.budget import Budget
@@ -135,6 +137,8 @@ class RunStarted(Event):
         earlier_actions: The digests of the latest actions of earlier runs, each with its run.
         dry_run: None for a real run.
         queue: None unless the run is a queue.
+        reloads: Those that a fork inherits. They apply to its `operations`.
+        subgraphs: The named subgraphs that a fork inherits.
     """
 
     run: str
@@ -159,6 +163,8 @@ class RunStarted(Event):
     goal: str = ""
     dry_run: DryRun | None = None
     queue: QueueTerms | None = None
+    reloads: tuple[Reload, ...] = field(default=(), kw_only=True)
+    subgraphs: Subgraphs = field(default=FrozenDict(), kw_only=True)
 
 
 @record
@@ -775,6 +781,7 @@ class VersionCommitted(Event):
         refreshed: The nodes that the change asks to run again because of its own edits. They keep their recorded
             answers. Release 0.6 and earlier never set it.
         is_watched: Whether it is a queue's change that gets a verdict. Release 0.8 and earlier never set it.
+        outdated: The nodes whose restored results are stale, because they have got other inputs during the vote.
     """
 
     version: int
@@ -787,6 +794,7 @@ class VersionCommitted(Event):
     scored: bool = False
     refreshed: tuple[str, ...] = ()
     is_watched: bool = False
+    outdated: tuple[str, ...] = field(default=(), kw_only=True)
 
 
 @record
@@ -896,7 +904,7 @@ class ProposalRevised(Event):
     Attributes:
         why: What changed.
         asks: The voters who are asked again because their limits are exceeded; empty if all are.
-        is_merged: Whether it now has parameters that another change has set, so that it is based on the latest version.
+        is_merged: Whether it now has another change's parameters or code, so that it is based on the latest version.
         keeps_effect: Whether only its approval is taken back, because a person has edited it.
         repeated: The new `Electorate.repeated`.
         often_rerun: The new `Electorate.often_rerun`.

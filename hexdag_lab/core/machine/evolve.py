@@ -11,6 +11,7 @@ from dataclasses import replace
 from typing import Any
 
 from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.dag.reloads import operations_after
 from hexdag_lab.core.proposals.turn import Discussion
 from hexdag_lab.core.runs.attempt_kind import fence_for_trial
 from hexdag_lab.core.runs.budget import begin_day, budget_of
@@ -127,11 +128,12 @@ def replayed(events: Iterable[ev.AnyEvent], state: RunState | None = None) -> Ru
 def _run_started(state: RunState, e: ev.RunStarted) -> RunState:
     """Builds the first state of a run. Nodes whose results were handed over begin as succeeded."""
     dag = e.dag.numbered(1)
+    first = Version(1, dag, e.by, "started", None, e.at, inputs=e.inputs, reloads=e.reloads, subgraphs=e.subgraphs)
     state = RunState(
         run=e.run, owner=e.owner, policy=e.policy, schedule=e.schedule, budget=budget_of(e.budget), inputs=e.inputs,
-        dag=dag, trust=e.trust, ranks=ranked(dag), operations=e.operations,
+        dag=dag, trust=e.trust, ranks=ranked(dag), operations=operations_after(e.operations, e.reloads),
         tools=ToolLedger(ToolVote.of(e.tool_policy, e.policy), accounts=accounts_of(e.tool_credits)),
-        versions=(Version(1, dag, e.by, "started", None, e.at, inputs=e.inputs),), slots=state.slots,
+        versions=(first,), slots=state.slots,
         lookahead=state.lookahead, capabilities=state.capabilities, cleanups=cleanups_in(dag), fence=e.fence,
         defined_in=e.defined_in, ledger=CallLedger(e.models), steps=StepRecord(earlier_actions=e.earlier_actions),
         discussion=Discussion(e.goal), dry_run=e.dry_run,

@@ -16,6 +16,8 @@ from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.catalog import Listed
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.reloads import Reload
+from hexdag_lab.core.dag.subgraphs import Subgraphs
 from hexdag_lab.core.evidence.evidence import Evidence
 from hexdag_lab.core.evidence.fix_summary import FixSummary
 from hexdag_lab.core.proposals.steer import Steer
@@ -98,6 +100,8 @@ class StartRun(_Sent):
     is_fork: bool = False
     dry_run: DryRun | None = None
     queue: QueueTerms | None = None
+    reloads: tuple[Reload, ...] = field(default=(), kw_only=True)
+    subgraphs: Subgraphs = field(default=FrozenDict(), kw_only=True)
 
 
 @record

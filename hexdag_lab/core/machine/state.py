@@ -13,6 +13,8 @@ from hexdag_lab.core.base.speedups import last_answer, last_answer_to_all, wide
 from hexdag_lab.core.dag.catalog import Listed
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.dag.reloads import Reload
+from hexdag_lab.core.dag.subgraphs import Subgraphs
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.core.proposals.rules import QueueRules, ReplacedRules
 from hexdag_lab.core.proposals.turn import Discussion
@@ -56,6 +58,8 @@ class Version(NamedTuple):
         remade: The first outcomes of nodes that ran again within this version, because their results were lost.
         scored: Whether the voters on its change are judged by the objective.
         from_cells: Whether it follows the cells of a person's notebook.
+        reloads: Which code it has replaced with which. The first version of a fork has those of its original.
+        subgraphs: The nodes of each named subgraph that it has, by name.
     """
 
     number: int
@@ -69,6 +73,8 @@ class Version(NamedTuple):
     remade: LayeredMap[NodeRecord] = LayeredMap({})
     scored: bool = False
     from_cells: bool = False
+    reloads: tuple[Reload, ...] = ()
+    subgraphs: Subgraphs = FrozenDict()
 
     @property
     def digest(self) -> bytes:

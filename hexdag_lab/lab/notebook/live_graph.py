@@ -24,7 +24,7 @@ from hexdag_lab.core.dag.code.display.text_diff import FunctionText
 from hexdag_lab.core.dag.code.identity.function_code import Code
 from hexdag_lab.core.dag.code.source.pieces import dead_defaults
 from hexdag_lab.core.dag.code.source.text_nodes import is_text
-from hexdag_lab.core.dag.code_change import changed_names, reloaded, removal, same_node
+from hexdag_lab.core.dag.code_change import changed_names, removal, same_node
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.followers import FollowingRun, followers
 from hexdag_lab.core.dag.node import NodeSpec, part_of
@@ -38,6 +38,7 @@ from hexdag_lab.lab.corrected_keys import awaits_retry, with_corrected_keys
 from hexdag_lab.lab.file_check import changed_file, check_files
 from hexdag_lab.lab.kernel import current_shell, deleted_cells
 from hexdag_lab.lab.proposal import ProposalHandle, submit
+from hexdag_lab.lab.reloading import reload_change
 from hexdag_lab.lab.results import STORED_WITHIN, awaited_result, warn_of_outdated
 from hexdag_lab.lab.source_change import stored_functions
 from hexdag_lab.lab.spending import SpendingAnswers
@@ -384,7 +385,7 @@ class LiveGraph(FollowingRun):
         """Propose to run the nodes that were made of one of the notebook's functions again, with its new code."""
         if function not in self.shell.user_ns:
             raise ValueError(f"the notebook no longer defines {function}; run its cell again")
-        change = reloaded(self.feed.state.dag, self.shell.user_ns[function], rerun=True)
+        change = reload_change(self._connection, self.feed.state, self.shell.user_ns[function], rerun=True)
         shipped = self._connection.shipping.changeset(change)
         proposal = submit(self._connection, self.run_id, shipped, by=None, reason=f"new code of {function}")
         self.update()

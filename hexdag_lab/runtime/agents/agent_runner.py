@@ -58,6 +58,7 @@ from hexdag_lab.worker.reporter.agent_link import AgentLink
 
 from .places import Places
 from .prompts import BadCase, change_prompts, find_prompts, read_bad_cases
+from .stored_catalog import with_reloads
 from .watcher import Watcher
 
 T = TypeVar("T")
@@ -299,7 +300,8 @@ class AgentRunner:
             return ValueRef("json", len(texts), self._writes.put(self._shipping.blobs, texts), where="blob")
 
         link = AgentLink(agent, reserve, store)
-        return Context(agent, view, proposal, self.catalog, called, link=link, shipping=self._shipping)
+        catalog = with_reloads(self.catalog, view.state, self._shipping)
+        return Context(agent, view, proposal, catalog, called, link=link, shipping=self._shipping)
 
     def _overlaps(self, run: str, agent: str, began: float) -> bool:
         """Note that a call has failed. Returns whether it ran at the same time as one whose failure counts."""
@@ -381,7 +383,8 @@ class AgentRunner:
         context = self.context(view.id, turn.agent, view, shown)
         if view.state.operations and not self.catalog and self._door.stored_catalog is not None:
             # A service or a terminal leads, and the process that had the catalog has ended.
-            context = context._replace(catalog=await _once_there(self._door.stored_catalog))
+            stored = await _once_there(self._door.stored_catalog)
+            context = context._replace(catalog=with_reloads(stored, view.state, self._shipping))
         answer = await _call(own.reply, own.seconds or HOOK_SECONDS, turn, context)
         if answer is None or isinstance(answer, str):
             return str(answer or "")

@@ -295,7 +295,7 @@ class Shipping:
             if new is not None and new.blob and "." not in new.blob:
                 new = new.shipped(self.key.code(self._blob_names.get(new.blob, new.blob)))
             nodes[name] = NodeChange(change.old, new)
-        return Changeset(changeset.base, nodes, changeset.edges, changeset.handling, results=changeset.results)
+        return changeset.for_node(nodes)
 
     def code(self, reference: str) -> bytes:
         """The bytes of stored code. Raises `NotAllowed` if the reference is not signed with the lab's key."""

@@ -31,6 +31,7 @@ from hexdag_lab.core.machine.evolve import evolve
 from hexdag_lab.core.machine.explain.diffs import proposal_diff
 from hexdag_lab.core.machine.explain.title import title_of
 from hexdag_lab.core.machine.proposals.apply_proposal import deciders, lacks_only_additions
+from hexdag_lab.core.machine.proposals.new_code import rebased_with_code, with_late_nodes
 from hexdag_lab.core.machine.proposals.param_merging import with_merged_params
 from hexdag_lab.core.machine.proposals.renewal import is_copy
 from hexdag_lab.core.machine.proposals.signatures import Signable, refused
@@ -688,7 +689,7 @@ class _Audit:
             self.wrong(event.seq, f"v{event.version} refers to proposal {proposal.id}, which {became}")
         if event.version != self.state.version + 1:
             self.wrong(event.seq, f"v{event.version} follows v{self.state.version}")
-        if event.changeset.digest not in (proposal.changeset.digest, _rest_of(proposal.changeset, self.state)):
+        if event.changeset.digest not in (proposal.changeset.digest, _fitted_on_approval(proposal, self.state)):
             self.wrong(event.seq, f"v{event.version} differs from the change that was voted on as {proposal.id}")
 
 
@@ -732,14 +733,20 @@ def _fitted_digests(state: RunState, proposal: Proposal, sent: Changeset) -> lis
         name for name in sent.added if name in state.dag and state.dag.nodes[name].digest == sent.nodes[name].after
     }
     fused = replace(sent, nodes={name: node for name, node in sent.nodes.items() if name not in in_graph})
-    rebased = (change.rebase(state.dag) for change in (merged, fused))
+    rebased = (rebased_with_code(state, replace(proposal, changeset=merged)), fused.rebase(state.dag))
     return [change.digest for change in rebased if isinstance(change, Changeset)]
 
 
-def _rest_of(voted: Changeset, state: RunState) -> bytes | None:
-    """The digest of a change without the nodes and edges that others have added first; None if more differs."""
-    rebased = voted.rebase(state.dag)
-    return rebased.digest if isinstance(rebased, Changeset) and lacks_only_additions(rebased, voted) else None
+def _fitted_on_approval(proposal: Proposal, state: RunState) -> bytes | None:
+    """The digest of a change without what others have added first, and of a reload with its late nodes.
+
+    It is None if more differs."""
+    rebased = proposal.changeset.rebase(state.dag)
+    if not isinstance(rebased, Changeset) or not lacks_only_additions(rebased, proposal.changeset):
+        return None
+    if rebased.reloads:
+        rebased = with_late_nodes(state, rebased, proposal.base)
+    return rebased.digest if isinstance(rebased, Changeset) else None
 
 
 def _rows(first: int, last: int) -> str:

@@ -165,6 +165,7 @@ def changes(changeset: Changeset, dag: Dag, most: int = MOST_CHANGES, *, compare
         lines += [
             f"{sign} {up} -> {down}" for up, down in edges if down not in told and not (sign == "-" and up in told)
         ]
+    lines[:0] = [f"~ {name} in the catalog" for name in changeset.operations]
     if len(lines) > most:
         lines = first_lines(lines, most - 1)
     return tuple(

@@ -72,6 +72,7 @@ def card_pictures(state: RunState, proposal: Proposal, *, css_class: str, read: 
     notes += [safe_line(proposal.why)] if proposal.terminal and proposal.why else []
     parts = [
         f"<p><b>{escape(card['title'])}</b> · {escape(card['id'])} · {card['state']}</p>",
+        proposal.title and f"<p>{escape(proposal.title)}</p>",
         *map(_alert_html, card["alerts"]),
         "" if evidence is None else _evidence_html(evidence),
         "" if report is None else _test_html(report),

@@ -296,6 +296,7 @@ def card(
     shown = card_model.card(state, proposal, now, viewer)
     reason, source, objective = shown["reason"], shown["source"], shown["objective"]
     lines = alert_lines(shown["alerts"]) + study_lines(state, proposal, with_texts=True)
+    lines += [Text(proposal.title, "bold")] if proposal.title else []
     lines += [Text(line, "dim") for line in shown["thread"]]
     lines += [Text(f'"{reason}"  — {wording.clean(proposal.byline, 80)}', "italic")] if reason else []
     for line in card_model.changes(proposal.changeset, state.dag, card_model.MOST_CHANGES - bool(diff_is)):

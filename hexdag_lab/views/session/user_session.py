@@ -580,7 +580,9 @@ def edited(change: Changeset, dag: Dag, kept: Collection[str], values: Mapping[t
     made = made.with_results(dict.fromkeys(reruns))
     handling = {name: how for name, how in change.handling.items() if name in made.touches}
     subgraphs = remaining(change.subgraphs, made.added)
-    return replace(made, handling=FrozenDict(handling), intent=change.intent, subgraphs=subgraphs)
+    return replace(
+        made, handling=FrozenDict(handling), intent=change.intent, subgraphs=subgraphs, reloads=change.reloads
+    )
 
 
 def _undone(target: Dag, dag: Dag, name: str) -> Dag:

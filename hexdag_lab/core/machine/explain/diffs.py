@@ -17,6 +17,7 @@ from hexdag_lab.core.dag.code.display.text_diff import Differ, FunctionText, Tex
 from hexdag_lab.core.dag.code.secrets import masked
 from hexdag_lab.core.dag.code.source.literals import literal, quoted
 from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.regions import with_tidying
 from hexdag_lab.core.dag.tidying import Tidying
 from hexdag_lab.core.machine.state import RunState
@@ -70,6 +71,7 @@ def proposal_diff(
         differ.graph(base.dag, change)
     else:
         differ.add(graph)
+    _add_operations(differ, change)
     _add_inputs(differ, base.inputs, change.inputs, values)
     for name, outcome in sorted(change.results.items()):
         if outcome is not None and outcome.by and outcome.result is not None:
@@ -203,6 +205,19 @@ def change_diff(
 
 def _is_baselines(state: RunState, name: str, value: Any) -> bool:
     return any(entry.spec.data.get(name) == value for entry in state.versions[0].dag.entries.values())
+
+
+def _add_operations(differ: Differ, change: Changeset) -> None:
+    """Adds the new code of the catalog's operations, unless a node of the change shows it."""
+    shown_code = {spec.code.digest for spec in change.new_specs.values()}
+    for reload in change.reloads:
+        if reload.operation and reload.new is not None and reload.new.code.digest not in shown_code:
+            old, new = (_graph_of(reload.operation, spec) for spec in (reload.old, reload.new))
+            differ.graph(old, Changeset.between(old, new))
+
+
+def _graph_of(name: str, spec: NodeSpec | None) -> Dag:
+    return Dag.of() if spec is None else Dag.of(spec.but(name=name))
 
 
 def _add_inputs(differ: Differ, old: Mapping[str, ValueRef], new: Mapping[str, ValueRef | None], values: bool) -> None:

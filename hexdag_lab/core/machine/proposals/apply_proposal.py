@@ -37,9 +37,11 @@ from .conflicts import cause_of, next_step, rival_of
 from .generated_names import free_names
 from .impact import busy, reaches_further
 from .late_inputs import with_rerun_risks
+from .new_code import with_late_nodes, with_present_code
 from .other_results import refreshed_by
 from .outcomes import reaches_objective
 from .param_merging import with_merged_params
+from .restored_results import outdated_results
 
 MOVED = "hexdag_lab"  #: who decided, if no person had to: the graph had changed, or a budget was raised
 
@@ -114,12 +116,19 @@ def refit(step: Step, proposal: Proposal, by: str) -> Changeset | None:
     if names := free_names(step.state, proposal):
         step.emit(ev.ProposalRenamed, proposal=proposal.id, names=FrozenDict(names))
         proposal = step.state.proposals[proposal.id]
-    merged = with_merged_params(step.state, proposal, step.takes)
+    recoded = with_present_code(step.state, proposal)
+    if isinstance(recoded, Conflict):
+        conflict(step, proposal, recoded, by)
+        return None
+    merged = with_merged_params(step.state, replace(proposal, changeset=recoded), step.takes)
     rebased = merged.rebase(step.state.dag)
     if isinstance(rebased, Conflict):
         conflict(step, proposal, rebased, by)
     elif rebased.empty:
         end(step, ev.ProposalSuperseded, proposal.id, "already applied", by)
+    elif recoded is not proposal.changeset:
+        why = f"it now has the {'nodes' if recoded.reloads else 'reloaded code'} of v{step.state.version}"
+        _restart_vote(step, proposal, rebased, why, is_merged=True)
     elif merged is not proposal.changeset:
         nodes = ", ".join(name for name in merged.changed if merged.nodes[name] != proposal.changeset.nodes[name])
         why = f"v{step.state.version} has other parameters for {nodes}, and it keeps them"
@@ -144,6 +153,13 @@ def apply_change(step: Step, id_: str, by: str) -> None:
     proposal = step.state.proposals[id_]
     if lacks_only_additions(rebased, proposal.changeset):
         proposal = replace(proposal, changeset=rebased)
+    if rebased.reloads:
+        widened = with_late_nodes(step.state, rebased, proposal.base)
+        if isinstance(widened, Conflict):
+            return conflict(step, proposal, widened, by)
+        if rebased.digest == proposal.changeset.digest:
+            proposal = replace(proposal, changeset=widened)
+        rebased = widened
     effect, checks = examine(step.state, rebased, id_, step.at, proposal)
     broken = [check for check in checks if not check.ok]
     if broken:
@@ -187,6 +203,10 @@ def _needs_new_vote(step: Step, proposal: Proposal, rebased: Changeset, effect: 
         opinion = opinion_of(step.state.policy, proposal.cast(), dearer, step.at)
         if opinion.verdict not in (Verdict.YES, Verdict.NONE):
             return f"it now costs {float(effect.cost):g}, and for that the policy needs other votes", ()
+    if rebased.reloads and rebased.touches != proposal.electorate.touches:  # late nodes may have other owners
+        wider = replace(proposal.electorate, touches=rebased.touches)
+        if opinion_of(step.state.policy, proposal.cast(), wider, step.at).verdict not in (Verdict.YES, Verdict.NONE):
+            return "it now reloads further nodes, and for those the policy needs other votes", ()
     if why := why_person_decides(step.state, proposal):  # its test may have gone out of date while it waited
         referred = replace(proposal.electorate, needs_person=why)
         if opinion_of(step.state.policy, proposal.cast(), referred, step.at).verdict not in (Verdict.YES, Verdict.NONE):
@@ -243,6 +263,7 @@ def _commit_version(step: Step, proposal: Proposal, rebased: Changeset, effect: 
         reason=proposal.reason, restarted=effect.restart, rerun=effect.rerun,
         scored=bool(proposal.ballots) and reaches_objective(step.state, rebased, effect),
         refreshed=refreshed_by(step.state, rebased), is_watched=step.state.queue is not None,
+        outdated=outdated_results(step.state, rebased),
     )  # fmt: skip
     step.act(ef.Publish(step.state.version, rebased))
     take_over(step, proposal)

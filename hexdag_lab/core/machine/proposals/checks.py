@@ -49,6 +49,7 @@ def examine(
     checks += _unbound(state, rebased)
     checks += _capabilities(state, rebased)
     checks += _agents(state, rebased)
+    checks += _subgraph_names(state, rebased)
     if state.queue is not None:
         checks += _of_queue(state, rebased)
         stages = {*graph_of(state).stages, *split_graph(rebased.target, state.queue.terms.source).stages}
@@ -112,6 +113,19 @@ def _agents(state: RunState, rebased: Changeset) -> list[Check]:
         if spec.agent is not None and spec.agent not in state.seats:
             text = f"{name} is assigned to {spec.agent!r}, which is not a member of this run"
             found.append(Check("agent", False, text, name, "add the agent"))
+    return found
+
+
+def _subgraph_names(state: RunState, rebased: Changeset) -> list[Check]:
+    """The failed checks of subgraphs whose names others have. A revert may complete one that has lost nodes."""
+    assert rebased.target is not None
+    found = []
+    for name, nodes in sorted(rebased.subgraphs.items()):
+        present = [node for node in state.versions[-1].subgraphs.get(name, ()) if node in rebased.target]
+        is_earlier = any(version.subgraphs.get(name) == nodes for version in state.versions)
+        if present and not (is_earlier and set(present) <= set(nodes)):
+            text = f"the graph already has a subgraph {name!r}, with {present[0]}"
+            found.append(Check("subgraph", False, text, "", "give this one another name"))
     return found
 
 

@@ -83,7 +83,7 @@ def electorate_of_change(state: RunState, proposal: Proposal) -> Electorate:
     changeset, effect = proposal.changeset, proposal.effect
     new = set(changeset.added)
     additive = new.issuperset(changeset.nodes) and all(down in new for _, down in changeset.edges)
-    additive = additive and not changeset.results and not changeset.inputs
+    additive = additive and not changeset.results and not changeset.inputs and not changeset.reloads
     cost = effect.cost if effect is not None else Fraction(0)
     risky = _risky(state, proposal)
     electorate = replace(
@@ -107,7 +107,7 @@ def _for_queue(state: RunState, proposal: Proposal, electorate: Electorate) -> E
     """A cell that runs again must not reach real cases unseen. A revert or a rerun brings nothing new."""
     electorate = replace(electorate, changes_queue=True)
     change = proposal.changeset
-    is_rerun = not (change.nodes or change.edges or change.inputs or any(change.results.values()))
+    is_rerun = not (change.nodes or change.edges or change.inputs or change.reloads or any(change.results.values()))
     confirmed = _confirmed_by_owner(state, electorate)
     if not confirmed.owner_confirms or is_rerun or _is_revert(state, proposal):
         return electorate

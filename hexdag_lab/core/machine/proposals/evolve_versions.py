@@ -13,6 +13,8 @@ from hexdag_lab.core.dag.code.source.text_nodes import changed_definitions, is_t
 from hexdag_lab.core.dag.code_change import changed_names
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.dag.reloads import operations_after
+from hexdag_lab.core.dag.subgraphs import remaining
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.execution.cleanup import cleanups_after
 from hexdag_lab.core.machine.execution.concurrency import counted_in
@@ -71,14 +73,24 @@ def version_committed(state: RunState, e: ev.VersionCommitted) -> RunState:
         if nodes[name].is_under_way or nodes[name].state is NodeState.SUCCEEDED:
             nodes = nodes.set(name, nodes[name]._replace(stale=why))
     inputs = inputs_after(state.inputs, e.changeset)
-    from_cells = _is_from_cells(state, e)
     version = Version(
-        e.version, dag, e.by, e.reason, e.proposal, e.at, inputs=inputs, scored=e.scored, from_cells=from_cells
+        e.version,
+        dag,
+        e.by,
+        e.reason,
+        e.proposal,
+        e.at,
+        inputs=inputs,
+        scored=e.scored,
+        from_cells=_is_from_cells(state, e),
+        reloads=e.changeset.reloads,
+        subgraphs=remaining(state.versions[-1].subgraphs.updated(e.changeset.subgraphs), dag),
     )
     versions = (*state.versions[:-1], state.versions[-1]._replace(nodes=state.nodes), version)
     state = state._replace(dag=dag, nodes=nodes, gone=gone, outstanding=outstanding, left=left, versions=versions)
     replaced = [name for name in (*e.changeset.removed, *reopened, *e.changeset.results) if name in versions[-2].nodes]
     state = state._replace(unstored=_unstored(state, replaced), inputs=inputs)
+    state = state._replace(operations=operations_after(state.operations, e.changeset.reloads))
     state = state._replace(cleanups=cleanups_after(state, e.changeset), ending=None)
     touched = {name for name in e.changeset.nodes if name in dag} | reopened | set(e.changeset.results)
     touched |= {down for _, down in e.changeset.edges if down in dag}
@@ -181,7 +193,8 @@ def _made_stale(state: RunState, dag: Dag, e: ev.VersionCommitted, reopened: set
     changed = [name for name in change.changed if change.nodes[name].old != change.nodes[name].after]
     found |= {name: _cause(state, dag.entries[name].spec, e.version) for name in changed}
     found |= {name: f"the input {key} changed" for name, key in readers(dag, state.inputs, change).items()}
-    return {name: why for name, why in found.items() if name not in reopened and name not in change.results}
+    found = {name: why for name, why in found.items() if name not in reopened and name not in change.results}
+    return found | dict.fromkeys(e.outdated, "it has other inputs than when its restored result was made")
 
 
 def _result(nodes: Mapping[str, NodeRecord], name: str) -> ValueRef | None:

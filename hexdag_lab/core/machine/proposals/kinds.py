@@ -33,6 +33,7 @@ from .apply_proposal import apply_change, reject_since_vote, relieve, voters, wa
 from .checks import cap_checks, examine
 from .deciders import rule_checks, say_changes, who_loses_a_say
 from .electorate import electorate_of_change, electorate_of_increase, electorate_of_rules, plain_electorate
+from .new_code import rebased_with_code
 from .precedence import winner
 from .tool_voters import electorate_of_call
 
@@ -63,7 +64,7 @@ class ProposalKind(ABC):
 class _GraphChange(ProposalKind):
     def check(self, state: RunState) -> Proposal | Conflict | None:
         """The proposal rebased on the current graph and checked; or its conflict; None if it is empty."""
-        rebased = self.proposal.changeset.rebase(state.dag)
+        rebased = rebased_with_code(state, self.proposal)
         if isinstance(rebased, Conflict):
             return rebased
         if rebased.empty:

@@ -11,11 +11,14 @@ from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.persistent.overlay import LayeredMap
 from hexdag_lab.core.dag.changeset import FROM_SCRATCH, Changeset, Handling, RerunItem
+from hexdag_lab.core.dag.reloads import undoing
 from hexdag_lab.core.machine.execution.pruning import is_pruned, needs_pruned, to_make_again
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.inputs import differing, readers
 from hexdag_lab.core.runs.run import NodeRecord, NodeState, Outcome, is_set_by_hand
 from hexdag_lab.core.runs.value import ValueRef
+
+from .new_code import reloads_since
 
 _TO_RETRY = frozenset({NodeState.FAILED, NodeState.CANCELLED})
 _HAS_RUN = _TO_RETRY | {NodeState.SUCCEEDED, NodeState.SKIPPED}
@@ -138,7 +141,7 @@ def _resting_on(state: RunState, names: set[str]) -> set[str]:
 
 
 def reverted(state: RunState, number: int) -> Changeset:
-    """The change back to an earlier version: to its graph, and to the results that its nodes had. Raises `Refused`."""
+    """The change back to an earlier version: to its graph, its catalog, and its nodes' results. Raises `Refused`."""
     if type(number) is not int or not 1 <= number < state.version:
         there = f"it has versions 1 to {state.version}" if state.version > 1 else "it has only one version"
         raise Refused(f"run {state.run} cannot go back to v{number}: {there}", rule="version", fix="see run.versions")
@@ -164,6 +167,8 @@ def reverted(state: RunState, number: int) -> Changeset:
         if name in state.nodes
     }
     change = replace(change, handling=FrozenDict(handling)).with_results({**results, **dict.fromkeys(sorted(again))})
+    reloads = undoing(reloads_since(state, number), state.operations)
+    change = replace(change, reloads=reloads, subgraphs=version.subgraphs)
     return _without_old_poll(state, change).with_intent(is_revert=True)
 
 

@@ -19,6 +19,7 @@ from hexdag_lab.core.votes.agent import Role
 
 from .apply_proposal import MOVED
 from .kinds import checked, rules_for
+from .new_code import rebased_with_code
 
 
 def renewal_id(expired: str) -> str:
@@ -68,7 +69,7 @@ def is_copy(state: RunState, new: Proposal) -> bool:
     old = state.proposals.get(new.renews)
     if old is None or old.state is not ProposalState.EXPIRED or new.id != renewal_id(old.id):
         return False
-    change = old.changeset.rebase(state.dag) if old.changes_graph else old.changeset
+    change = rebased_with_code(state, old) if old.changes_graph else old.changeset
     asked = [
         (p.by, p.title, p.reason, p.apply_from, p.raises, p.steers, p.call, p.notebook, p.node) for p in (old, new)
     ]

@@ -14,6 +14,8 @@ def why_person_decides(state: RunState, proposal: Proposal) -> str:
     proposer = state.seats.get(proposal.by)
     if state.queue is None or not proposal.changes_graph or (proposer is not None and proposer.human):
         return ""
+    if proposal.changeset.operations:
+        return "it changes the catalog"
     test = test_of(state, proposal.id)
     if test is not None and has_new_criteria(state, test):
         return "ratings or tests have changed since it was tested"

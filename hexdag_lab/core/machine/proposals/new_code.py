@@ -1,0 +1,148 @@
+"""Keeps the old code of a reloaded function from coming back with nodes that were proposed at the same time.
+
+    a node that was added during the vote on a reload   gets the code with it, and keeps its result, which is stale
+    an open proposal with the old code                  gets the new code when the reload is applied, and a new vote
+    a proposal that arrives with the old code           gets the new code before anybody votes
+
+A node that cannot take the new code is a conflict. `core.dag.reloads` says which nodes have the old code.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+
+from hexdag_lab.core.base.errors import DagError
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.dag.catalog import key_of, operation_of
+from hexdag_lab.core.dag.changeset import Changeset, Handling, NodeChange
+from hexdag_lab.core.dag.conflict import Conflict
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.dag.reloads import Reload, operations_after, undoing, with_new_code
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal
+
+_KEEPS_WORK = Handling("finish_old", "keep")  #: of a node that nobody saw when they voted
+
+
+def reloads_since(state: RunState, number: int) -> list[Reload]:
+    """Return the reloads of the versions after one, the oldest first. With 0, also those that a fork has inherited."""
+    return [reload for version in state.versions[number:] for reload in version.reloads]
+
+
+def without_later_versions(state: RunState, number: int) -> RunState:
+    """Return a state to fork from, whose history and catalog end with a version."""
+    inverses = undoing(reloads_since(state, number), state.operations)
+    return state._replace(versions=state.versions[:number], operations=operations_after(state.operations, inverses))
+
+
+def rebased_with_code(state: RunState, proposal: Proposal) -> Changeset | Conflict:
+    """Return a proposal's change for the present graph, with the code of the reloads that it has missed."""
+    change = with_present_code(state, proposal)
+    return change if isinstance(change, Conflict) else change.rebase(state.dag)
+
+
+def with_present_code(state: RunState, proposal: Proposal) -> Changeset | Conflict:
+    """Return a proposal's change with the code of the reloads that it has missed; the same object if there is none."""
+    change = _without_renewed_operations(state, proposal.changeset)
+    if change.intent.is_revert or proposal.evidence is not None or proposal.follows:  # these stand for just that code
+        return change
+    try:
+        nodes = _edited_since(state, change) if change.reloads else _missed_reloads(state, proposal)
+    except DagError as error:
+        return Conflict("both-changed", change.touches, "has a function's old code", f"it was reloaded, and {error}")
+    if not nodes:
+        return change
+    change = _with_nodes(change, nodes)
+    # Its new vote begins on the present version, after which the nodes that have come so far are no longer late.
+    return with_late_nodes(state, change, proposal.base) if change.reloads else change
+
+
+def _without_renewed_operations(state: RunState, change: Changeset) -> Changeset:
+    """Return a change without its part in the catalog, if an equal reload was quicker."""
+    if not change.operations or _catalog_conflict(state, change.reloads) is not None:
+        return change
+    if operations_after(state.operations, change.reloads) != state.operations:
+        return change
+    return replace(change, reloads=tuple(replace(reload, operation="") for reload in change.reloads))
+
+
+def _missed_reloads(state: RunState, proposal: Proposal) -> dict[str, NodeChange]:
+    """Return those parts of a change that have outdated code, with the present code."""
+    every_reload = reloads_since(state, 0)
+    if not every_reload:
+        return {}
+    missed = reloads_since(state, proposal.base)
+    proposer = state.seats.get(proposal.by)
+    # A person may bring old code back on purpose. An agent or a node only has it because it was sent along long ago.
+    is_person = proposer is not None and proposer.human and not proposal.node
+    nodes = {}
+    for name, spec in proposal.changeset.new_specs.items():
+        if operation_of(state.operations, spec) is not None:
+            continue
+        old = proposal.changeset.nodes[name].old
+        new = with_new_code(spec, every_reload if old is None and not is_person else missed)
+        if new is not spec:
+            nodes[name] = NodeChange(_reloaded_digest(state, proposal.base, name, old), new)
+    return nodes
+
+
+def _reloaded_digest(state: RunState, base: int, name: str, digest: bytes | None) -> bytes | None:
+    """Return the digest that a node has now, if only reloads have changed it since a version; else `digest`."""
+    for version in state.versions[base:]:
+        if version.reloads and version.proposal is not None and name in version.dag:
+            before = state.versions[version.number - 2].dag.nodes.get(name)
+            if before is not None and before.digest == digest:
+                digest = version.dag.nodes[name].digest
+    return digest
+
+
+def _edited_since(state: RunState, change: Changeset) -> dict[str, NodeChange]:
+    """Return the nodes of a reload that have got other parameters since it was proposed, with these and its code."""
+    nodes = {}
+    for name in change.changed:
+        spec, node = state.dag.nodes.get(name), change.nodes[name]
+        if spec is None or spec.digest in (node.old, node.after):
+            continue
+        if (new := with_new_code(spec, change.reloads)) is not spec:
+            nodes[name] = NodeChange(spec.digest, new)
+    return nodes
+
+
+def with_late_nodes(state: RunState, change: Changeset, since: int) -> Changeset | Conflict:
+    """Return a reload for the present graph, with the nodes that have come with the old code after a version.
+
+    Its voters have approved the new code for all nodes of the function, so this needs no new vote."""
+    if (conflict := _catalog_conflict(state, change.reloads)) is not None:
+        return conflict
+    base = state.versions[since - 1].dag
+    nodes = {}
+    for name, spec in sorted(state.dag.nodes.items()):
+        if name in change.nodes or _has_same_code(base.nodes.get(name), spec):
+            continue
+        try:
+            new = with_new_code(spec, change.reloads)
+        except DagError as error:
+            return Conflict("both-changed", (name,), "reloads its function", f"it came with the old code, and {error}")
+        if new is not spec:
+            nodes[name] = NodeChange(spec.digest, new)
+    handling = {**dict.fromkeys(nodes, _KEEPS_WORK), **change.handling}
+    return replace(_with_nodes(change, nodes), handling=FrozenDict(handling)).rebase(state.dag)
+
+
+def _has_same_code(old: NodeSpec | None, new: NodeSpec) -> bool:
+    return old is not None and (old is new or key_of(old) == key_of(new))
+
+
+def _catalog_conflict(state: RunState, reloads: Sequence[Reload]) -> Conflict | None:
+    operations = state.operations
+    for reload in reloads:
+        operations = operations_after(operations, [reload])
+        listed = operations.get(reload.operation)
+        if listed is not None and listed.key != reload.new_key:
+            return Conflict("both-changed", (reload.operation,), "renews it in the catalog", "it got other code there")
+    return None
+
+
+def _with_nodes(change: Changeset, nodes: Mapping[str, NodeChange]) -> Changeset:
+    return replace(change, nodes=FrozenDict({**change.nodes, **nodes}), target=None)

@@ -1,0 +1,51 @@
+"""Finds the results that a revert restores although the graph has moved on while it waited for its vote."""
+
+from __future__ import annotations
+
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.machine.execution.pruning import is_pruned
+from hexdag_lab.core.machine.state import RunState, Version
+from hexdag_lab.core.runs.inputs import differing, inputs_after, readers
+
+
+def outdated_results(state: RunState, change: Changeset) -> tuple[str, ...]:
+    """Return the nodes whose restored results were made from other inputs or code than they have after a change."""
+    by_version: dict[int, list[str]] = {}
+    for name, outcome in change.results.items():
+        if outcome is not None and outcome.version:
+            by_version.setdefault(outcome.version, []).append(name)
+    outdated: list[str] = []
+    for number, names in by_version.items():
+        differing_nodes = _made_differently(state, change, state.versions[number - 1])
+        outdated += differing_nodes.intersection(names)
+    return tuple(sorted(outdated))
+
+
+def _made_differently(state: RunState, change: Changeset, version: Version) -> set[str]:
+    """Return the nodes that, after a change, have other code, wires or input values than in a version."""
+    dag = state.dag.apply(change)
+    inputs = differing(version.inputs, inputs_after(state.inputs, change))
+    names = set(readers(dag, version.inputs, Changeset(dag.digest, inputs=inputs)))
+    names.update(name for name, _, entry in version.dag.entries.diff(dag.entries) if entry is not None)
+    other_values: set[str] = set()
+    for name in (name for wave in dag.waves for name in wave):
+        if dag.dependencies(name) & other_values:
+            names.add(name)
+        if _has_other_value(state, change, version, name, is_made_differently=name in names):
+            other_values.add(name)
+    return names
+
+
+def _has_other_value(
+    state: RunState, change: Changeset, version: Version, name: str, *, is_made_differently: bool
+) -> bool:
+    if change.results.get(name) is not None:  # it is restored
+        return False
+    then, now = version.nodes.get(name), state.nodes.get(name)
+    if then is None:
+        return True
+    if now is None or name in change.results or name in change.nodes:  # it runs again
+        return is_made_differently
+    if then.in_pool or now.in_pool or is_pruned(then):  # references to the same value differ by where it is
+        return (now.fence, now.set_by) != (then.fence, then.set_by)
+    return now.result != then.result
