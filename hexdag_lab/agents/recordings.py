@@ -123,11 +123,15 @@ def _in_any_release(question: str) -> str:
 def _in_any_order(question: str) -> str:
     """A question without the numbers of the nodes that a proposal adds, which depend on the agent that came first."""
     numbered = set(_ADDED_NODE.findall(question))
+    if not numbered:
+        return _in_any_release(question)
 
     def without_number(word: re.Match[str]) -> str:
         return word[0].rpartition("_")[0] if word[0] in numbered else word[0]
 
-    return re.sub(r"[\w-]+", without_number, _in_any_release(question))
+    lines = re.sub(r"[\w-]+", without_number, _in_any_release(question)).split("\n")
+    additions = sorted(line for line in lines if line.startswith("+ "))  # they were in the order of their numbers
+    return "\n".join([*(line for line in lines if not line.startswith("+ ")), *additions])
 
 
 def _difference(one: str, other: str) -> tuple[str, str]:

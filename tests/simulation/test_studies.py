@@ -18,7 +18,7 @@ from hexdag_lab.testing.outcome import SimulatedRun
 from hexdag_lab.testing.world import World, WorldBroken
 from tests.depth import either
 
-SEEDS = either((0, 1, 2, 4, 58, 68, 83, 87, 91, 94, 109, 192), range(200))  #: those from 58 on have found faults
+SEEDS = either((0, 1, 2, 4, 6, 58, 68, 83, 87, 91, 94, 109, 192), range(200))  #: those from 58 on have found faults
 
 
 @cache

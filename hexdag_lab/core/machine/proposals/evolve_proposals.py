@@ -10,10 +10,11 @@ from typing import Any
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.renaming import renamed
 from hexdag_lab.core.machine import events as ev
-from hexdag_lab.core.machine.discussion.evolve_turns import without_failure
+from hexdag_lab.core.machine.discussion.evolve_turns import with_failure, without_failure
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import TERMINAL, Proposal, ProposalState
 from hexdag_lab.core.proposals.rules import ReplacedRules
+from hexdag_lab.core.proposals.turn import AgentFailure
 from hexdag_lab.core.votes.ballot import OBJECTIONS, Ballot, Choice
 from hexdag_lab.core.votes.policies.people import deadline_of
 from hexdag_lab.core.votes.policies.tool_vote import ToolVote
@@ -29,6 +30,8 @@ def proposal_made(state: RunState, e: ev.ProposalMade) -> RunState:
     state = signature_used(state, proposal.by, proposal.proof)
     if proposal.changes_graph:
         state = without_failure(state, proposal.by, "propose")
+        if why := _why_loop_ends(state, proposal):
+            state = with_failure(state, proposal.by, AgentFailure("propose", why))
     if proposal.call is not None:
         state = state._replace(tools=state.tools.with_call(proposal))
     elif numbered := _NUMBERED.fullmatch(proposal.id):
@@ -43,6 +46,18 @@ def proposal_made(state: RunState, e: ev.ProposalMade) -> RunState:
     return state._replace(
         proposals=state.proposals.set(proposal.id, proposal), open=tuple(sorted((*state.open, proposal.id)))
     )
+
+
+def _why_loop_ends(state: RunState, proposal: Proposal) -> str:
+    """Which cap on the number of proposals an agent has reached, as two do that undo each other; empty if none."""
+    failed = [check for check in proposal.checks if check.rule == "caps" and not check.ok]
+    if not failed or proposal.by not in state.seats:
+        return ""
+    caps = state.seats[proposal.by].limits
+    count = sum(other.by == proposal.by and not other.renews for other in state.proposals.values())
+    is_too_deep = caps.depth is not None and proposal.depth > caps.depth
+    is_too_many = caps.proposals is not None and count >= caps.proposals
+    return f"{failed[0].message}; {failed[0].fix}" if is_too_deep or is_too_many else ""
 
 
 def moved(to: ProposalState) -> Callable[[RunState, Any], RunState]:
