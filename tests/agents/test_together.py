@@ -210,6 +210,18 @@ def test_parameters_merge_only_if_the_operation_takes_them_together(high, state,
         assert (waiting.state, list(run.wait(60)["window"]), findings(store, run)) == (state, result, [])
 
 
+def test_the_result_of_a_trial_is_not_used_once_other_parameters_were_merged_in():
+    with hx.Lab(pool="inline", store="memory://", owner="dana") as lab:
+        lab.add_agent(hx.Agent("scout", role="executor"))
+        run = lab.start(hx.Dag.of(window))
+        run.wait(60)
+        waiting = run.set_params("window", {"high": 8}, by="scout")
+        waiting.try_out().wait(60)
+        run.set_params("window", {"low": 5})
+        approve_all(run)
+        assert list(run.wait(60)["window"]) == [5, 8]
+
+
 def test_a_change_on_an_old_version_merges_and_passes_the_audit(store):
     with hx.Lab(pool="inline", store=store) as lab:
         run = lab.start(hx.Dag.of(window))

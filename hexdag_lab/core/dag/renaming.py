@@ -75,12 +75,8 @@ def added_entries(change: Changeset) -> dict[str, Entry]:
 
 
 def work_key(entry: Entry) -> bytes:
-    """Return what nodes share that do the same work: the spec without its name, and the upstreams.
-
-    It does not matter whether a parameter finds its upstream by name or through `inputs`."""
-    wired = {wire.param for wire in entry.wires}
-    inputs = {param: source for param, source in entry.spec.inputs.items() if param not in wired and param != source}
-    return Entry(entry.spec.but(name=_ANY_NAME, inputs=inputs), entry.wires).digest
+    """Return what nodes share that do the same work: the spec without its name, and the upstreams."""
+    return Entry(entry.spec.but(name=_ANY_NAME), entry.wires).digest
 
 
 def nameless_digest(change: Changeset) -> bytes:

@@ -339,7 +339,9 @@ class Tried:
 
 @record
 class Trial:
-    """A trial of a proposal: who has allowed it, when, and of which change (its digest)."""
+    """A trial of a proposal: who has allowed it, when, and of which change (its digest).
+
+    It is outdated once the proposal has other parameters, code or names. Its results are then not used."""
 
     by: str
     at: float
@@ -347,6 +349,7 @@ class Trial:
     sample: bool
     number: int
     nodes: FrozenDict[Tried] = FrozenDict()
+    is_outdated: bool = False
 
     @property
     def over(self) -> bool:

@@ -4,7 +4,11 @@ from __future__ import annotations
 
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.explain.conversation import rivals
 from hexdag_lab.core.votes.agent import Role, Seat
+from hexdag_lab.core.votes.ballot import Choice
+from hexdag_lab.core.votes.policies.people import OwnerDecides
+from hexdag_lab.core.votes.policy import Deadline
 from tests.core.machine.diary import graph, result
 from tests.core.machine.team import Team, generated, operation, with_params
 
@@ -178,3 +182,21 @@ def test_an_edge_does_not_go_to_another_node_that_has_got_the_name():
     lab.propose("p3", lab.change().add_node(edited.target.nodes["logs_1"].after("gate")), "dana")
     lab.send(ms.Propose(lab.now, "p4", late, "east"))
     assert (lab["p4"].state, lab.turns()) == ("CONFLICTED", [("east", "revision", "p4")])
+
+
+def test_proposals_that_share_work_are_no_rivals():
+    lab = Team(GRAPH)
+    base = lab.change()
+    lab.propose("p1", finding(base, 10), "east")
+    lab.propose("p2", finding(finding(base, 10), 20, number=2), "west")
+    assert rivals(lab.state, lab["p2"]) == ()
+
+
+def test_a_renewed_proposal_gets_free_names():
+    lab = Team(GRAPH, OwnerDecides() & Deadline(10))
+    lab.propose("p1", finding(lab.change(), 10), "east")
+    lab.tick(11)
+    lab.propose("p2", finding(lab.change(), 20), "west")
+    lab.approve("p2")
+    lab.send(ms.CastBallot(lab.now, "p1r", "dana", Choice.APPROVE, renews="p1"))
+    assert services(lab) == {"diagnose_1": 20, "diagnose_2": 10}

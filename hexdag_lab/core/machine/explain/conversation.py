@@ -10,6 +10,7 @@ from collections.abc import Mapping
 from typing import Literal, NamedTuple
 
 from hexdag_lab.core.base.speedups import last_answer
+from hexdag_lab.core.dag.renaming import added_entries
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.votes.ballot import Choice
@@ -86,8 +87,16 @@ def rivals(state: RunState, proposal: Proposal, most: int | None = None) -> tupl
     nodes, by_node = _nodes_of(proposal), _open_by_node(state.proposals)
     others = {other.id: other for name in nodes for other in by_node.get(name, [])[: most and most + 1]}
     others.pop(proposal.id, None)
-    first = sorted(others.values(), key=lambda other: (other.at, other.id))[:most]
-    return tuple(Rival(other.id, other.proposer, tuple(sorted(nodes & _nodes_of(other)))) for other in first)
+    oldest_first = sorted(others.values(), key=lambda other: (other.at, other.id))
+    found = (Rival(other.id, other.proposer, _contested(proposal, other)) for other in oldest_first)
+    return tuple(rival for rival in found if rival.nodes)[:most]
+
+
+def _contested(proposal: Proposal, other: Proposal) -> tuple[str, ...]:
+    """The nodes that both proposals name, without those that both add alike, which run once."""
+    ours, theirs = added_entries(proposal.changeset), added_entries(other.changeset)
+    shared = {name for name in ours.keys() & theirs.keys() if ours[name].digest == theirs[name].digest}
+    return tuple(sorted((_nodes_of(proposal) & _nodes_of(other)) - shared))
 
 
 def _nodes_of(proposal: Proposal) -> set[str]:

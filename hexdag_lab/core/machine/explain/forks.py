@@ -13,7 +13,7 @@ def left_behind(state: RunState, fork: str) -> str:
     proposals = [
         f"{proposal.id} by {proposal.proposer}" for proposal in state.open_proposals() if proposal.changes_graph
     ]
-    holds = sorted({f"{hold.agent} below {hold.node}" for hold in state.holds})
+    holds = sorted({f"{hold.agent} below {hold.node}" if hold.node else hold.agent for hold in state.holds})
     parts = []
     if proposals:
         noun = "proposal" if len(proposals) == 1 else "proposals"

@@ -175,6 +175,8 @@ def _tried(state: RunState, proposal: Proposal) -> list[str]:
     trial = state.trials.get(proposal.id)
     if trial is None:
         return []
+    if trial.is_outdated:
+        return [f"tried by {clean(trial.by, 40)} before it changed, so those results are not used"]
     words = {"SUCCEEDED": "worked", "FAILED": "failed"}
     return [
         f"tried by {clean(trial.by, 40)}: {name} {words.get(tried.state.value, tried.state.value.lower())}"

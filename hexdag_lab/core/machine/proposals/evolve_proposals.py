@@ -113,7 +113,16 @@ def revised(state: RunState, e: ev.ProposalRevised) -> RunState:
         electorate=electorate, checked=state.version, approved=0, waits=(), first=old.first or old.changeset,
         voided=old.voided + voided,
     )  # fmt: skip
-    return _with_proposal(state, e.proposal, base=state.version, first=None) if e.is_merged else state
+    if not e.is_merged:
+        return state
+    return _with_outdated_trial(_with_proposal(state, e.proposal, base=state.version, first=None), e.proposal)
+
+
+def _with_outdated_trial(state: RunState, id_: str) -> RunState:
+    """A trial's results go by the names of nodes, so they must not reach a node that is another one by now."""
+    if id_ not in state.trials:
+        return state
+    return state._replace(trials=state.trials.updated({id_: _replace(state.trials[id_], is_outdated=True)}))
 
 
 def proposal_renamed(state: RunState, e: ev.ProposalRenamed) -> RunState:
@@ -125,7 +134,7 @@ def proposal_renamed(state: RunState, e: ev.ProposalRenamed) -> RunState:
         return tuple(sorted(e.names.get(name, name) for name in names))
 
     return _with_proposal(
-        state,
+        _with_outdated_trial(state, e.proposal),
         e.proposal,
         changeset=renamed(old.changeset, e.names),
         sent=old.sent or old.changeset,

@@ -11,6 +11,7 @@ from dataclasses import replace
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.base.limits import many_open
 from hexdag_lab.core.dag.conflict import Conflict
+from hexdag_lab.core.dag.renaming import renamed
 from hexdag_lab.core.machine.execution.pruning import needs_pruned
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
@@ -18,6 +19,7 @@ from hexdag_lab.core.proposals.tool_call import only_by_its_node
 from hexdag_lab.core.votes.agent import Role
 
 from .apply_proposal import MOVED
+from .generated_names import free_names
 from .kinds import checked, rules_for
 from .new_code import rebased_with_code
 
@@ -69,11 +71,16 @@ def is_copy(state: RunState, new: Proposal) -> bool:
     old = state.proposals.get(new.renews)
     if old is None or old.state is not ProposalState.EXPIRED or new.id != renewal_id(old.id):
         return False
-    change = rebased_with_code(state, old) if old.changes_graph else old.changeset
+    change = rebased_with_code(state, _with_free_names(state, old)) if old.changes_graph else old.changeset
     asked = [
         (p.by, p.title, p.reason, p.apply_from, p.raises, p.steers, p.call, p.notebook, p.node) for p in (old, new)
     ]
     return asked[0] == asked[1] and not isinstance(change, Conflict) and change.digest == new.changeset.digest
+
+
+def _with_free_names(state: RunState, old: Proposal) -> Proposal:
+    """Others may have got the generated names of an expired proposal."""
+    return replace(old, changeset=renamed(old.changeset, free_names(state, old)))
 
 
 def _obstacle(state: RunState, old: Proposal) -> str:
@@ -106,7 +113,7 @@ def _copy(state: RunState, old: Proposal, now: float) -> Proposal:
     return Proposal(
         id=renewal_id(old.id),
         by=old.by,
-        changeset=old.changeset,
+        changeset=_with_free_names(state, old).changeset,
         base=old.base,
         reason=old.reason,
         priority=old.priority,

@@ -195,7 +195,7 @@ def _go_on(step: Step, id_: str) -> None:
     """Start the next nodes of a trial; nodes that cannot run any more are skipped."""
     trial = step.state.trials[id_]
     plan = step.state.trial_records[id_].plan
-    then = state_if_applied(step.state, id_, plan)
+    then = None if trial.is_outdated else state_if_applied(step.state, id_, plan)
     if then is not None:
         then = replayed(_results(then, trial, sampled=True), then)
     tasks = []
@@ -221,9 +221,10 @@ def _go_on(step: Step, id_: str) -> None:
     if tasks:
         step.act(ef.Submit(tuple(tasks)))
     elif all(tried.state is not NodeState.RUNNING for tried in trial.nodes.values()):
+        why = "the proposal has changed meanwhile" if trial.is_outdated else "one of its inputs is missing"
         for name, tried in trial.nodes.items():
             if tried.state is NodeState.WAITING:
-                _note(step, id_, name, replace(tried, state=NodeState.SKIPPED, why="one of its inputs is missing"))
+                _note(step, id_, name, replace(tried, state=NodeState.SKIPPED, why=why))
 
 
 def _has_reduced_list(then: RunState, trial: Trial, name: str) -> bool:
@@ -305,7 +306,7 @@ def _ended(tried: Tried, m: Any) -> Tried | None:
 def use_results(step: Step, id_: str) -> None:
     """Gives the nodes of an applied proposal the results of its trial, where those are still valid."""
     trial = step.state.trials.get(id_)
-    for event in () if trial is None else _results(step.state, trial):
+    for event in () if trial is None or trial.is_outdated else _results(step.state, trial):
         fields = {name: getattr(event, name) for name in ("node", "version", "made", "why", "files", "output")}
         step.emit(ev.NodeReused, **fields)
 
