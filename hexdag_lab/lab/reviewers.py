@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import time
 from collections.abc import Sequence
+from contextlib import suppress
 
 from hexdag_lab.agents import HumanAgent
 from hexdag_lab.core.base.errors import NotAllowed, Refused
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.votes.agent import Role, Seat
 from hexdag_lab.runtime.follower import sent
+from hexdag_lab.runtime.journal.journal import Damaged
+from hexdag_lab.runtime.publish.feed import Feed
 
 from .agents.invitation import invited
 from .agents.seats import seat_of
@@ -39,13 +42,21 @@ def add_to_open_runs(connection: Connection, runs: Sequence[str], name: str) -> 
     """Give a person a seat in those of some runs where they have none, and return these.
 
     An agent gets none, nor does somebody whose role was limited in one of the runs."""
-    seats = [seat for run_id in runs if (seat := connection.read(run_id).seats.get(name))]
+    feeds = {run_id: _feed_of(connection, run_id) for run_id in runs}
+    seats = [seat for feed in feeds.values() if (seat := feed.state.seats.get(name))]
     if name in invited(connection) or any(not seat.human or seat.role is not Role.ORCHESTRATOR for seat in seats):
         return []
-    new = [run_id for run_id in runs if name not in connection.read(run_id).seats]
+    new = [run_id for run_id, feed in feeds.items() if name not in feed.state.seats and feed.damage is None]
     for run_id in new:
         add_reviewer(connection, run_id, name)
     return new
+
+
+def _feed_of(connection: Connection, run_id: str) -> Feed:
+    """Read a run. A damaged one must not keep the dashboard of the others from starting."""
+    with suppress(Damaged):
+        connection.read(run_id)
+    return connection.feed(run_id)
 
 
 def _join(connection: Connection, run_id: str, seat: Seat) -> None:

@@ -251,6 +251,8 @@ def _adopt(connection: Connection, run_id: str, *, hold: bool = False) -> None:
     if connection.leads or connection.agents:
         connection.held.add(run_id)
     state = connection.read(run_id)
+    if (damage := connection.feed(run_id).damage) is not None:  # its readable part can be as long as the summary says
+        raise damage
     for seat in seats_of(connection) if connection.agents and not state.finished else ():
         if seat.id in connection.agents and state.seats.get(seat.id) != seat:
             connection.command(run_id, ms.Join(time.time(), seat))

@@ -172,6 +172,25 @@ def test_up_names_it_and_the_advice_leads_to_a_working_queue(shell, home):
     shell.shows("5 done", "health", "desk")
 
 
+@pytest.mark.slow
+@pytest.mark.process
+def test_a_webhook_is_told_to_come_again_and_is_taken_after_the_repair(shell):
+    import httpx
+
+    command = [*shell.command, "serve", "--port", "0", "--json", "--agent", "dana"]
+    with subprocess.Popen(command, cwd=shell.home, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as server:
+        root, _, token = json.loads(server.stdout.readline())["dana"].partition("/?token=")
+        headers = {"Authorization": f"Bearer {token}"}
+        body = {"queue": "desk", "cases": {"z1": {"text": "", "customer": "z"}}}
+        with httpx.Client(base_url=root, headers=headers, timeout=PATIENCE, trust_env=False) as client:
+            refusal = client.post("/api/add", json=body)
+            assert refusal.status_code == 503
+            assert "hexdag-lab repair desk" in refusal.text
+            assert client.get("/api/health?queue=desk").json()["problems"][0]["kind"] == "damaged"
+            shell("repair", "desk")
+            assert client.post("/api/add", json=body).json()["added"] == ["z1"]
+
+
 # -- bad input
 
 

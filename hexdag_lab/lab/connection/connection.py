@@ -365,11 +365,7 @@ class Connection:
         """Return a run as the store has it now, and keep its feed up to date. The run is not continued."""
         seq, client = self.run(summary_of(self.store, run))["seq"], self.client
         self.run(client.look(run), 60)
-        feed = client.feed(run)
-        state = feed.wait(lambda state: state.started and state.seq >= seq, 30)
-        if feed.damage is not None:  # the part before a doubled row can be as long as the summary says
-            raise feed.damage
-        return state
+        return client.feed(run).wait(lambda state: state.started and state.seq >= seq, 30)
 
     def _latest(self, run: str) -> RunState:
         """A run as the store has it now, for who follows it."""

@@ -53,9 +53,9 @@ class Damaged(SchemaError):
     """A row of a journal is damaged. `state` and `events` have everything before it."""
 
     def __init__(self, run: str, seq: int, why: object, state: RunState, events: Sequence[AnyEvent]) -> None:
-        readable = f"lab.open_run({run!r}) shows the run up to row {seq - 1}, and " if seq > 1 else ""
+        readable = f"lab.open_run({run!r}) shows the run up to row {seq - 1}, " if seq > 1 else ""
         text = f"the journal of run {run} is damaged at row {seq}: {why}"
-        fix = f"{readable}`hexdag-lab repair {run}` repairs it, or explains why it cannot"
+        fix = f"{readable}`hexdag-lab audit {run}` shows details, and `hexdag-lab repair {run}` repairs doubled rows"
         super().__init__(f"{text}; {fix}")
         self._parts = ErrorParts(text, rule="damaged", fix=fix)
         self.problem, self.state, self.events = text, state, events
