@@ -9,7 +9,7 @@ comes every few seconds, from the seed. What was acknowledged, executed and retu
 and compared with it. Ends with 1 if there are findings. Needs Debian's chromium; connections drop only for root.
 In each run, the items of one map call tools, and wait in place for votes and answers. A queue beside them has
 the same tools, and people add, retry and cancel its cases, and change its stages. A second queue has groups, whose
-cases listen for messages.
+cases listen for messages. Tickets also arrive from several threads and processes at once, and while nobody leads.
 """
 
 from __future__ import annotations

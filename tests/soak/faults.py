@@ -1,5 +1,5 @@
 """The faults of a soak, drawn from a seed: processes are killed, frozen and slowed down, disks are full, clocks jump,
-connections drop. Each is over after a few seconds at most, and the next one does not wait for the last to heal."""
+connections drop, nobody leads. Each is over after a few seconds, and the next does not wait for the last to heal."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from .stage import Service
 WEIGHTS = {
     "worker killed": 8, "worker frozen": 5, "worker slow": 4, "scheduler killed": 3, "scheduler frozen": 3,
     "scheduler slow": 3, "leader killed": 3, "leader frozen": 2, "leader slow": 3, "disk full": 3, "clock jumps": 3,
-    "connections drop": 5, "server killed": 3, "server frozen": 3, "server slow": 3,
+    "connections drop": 5, "server killed": 3, "server frozen": 3, "server slow": 3, "nobody leads": 2,
 }  # fmt: skip
 
 
@@ -61,8 +61,9 @@ class Faults(threading.Thread):
     def _strike(self, kind: str) -> bool:
         """Whether there was something to strike."""
         who, _, how = kind.partition(" ")
-        if who in ("disk", "clock", "connections"):
-            return {"disk": self._fill, "clock": self._jump, "connections": self._drop}[who]()
+        others = {"disk": self._fill, "clock": self._jump, "connections": self._drop, "nobody": self._deploy}
+        if who in others:
+            return others[who]()
         victim = self._victim(who)
         if victim is None:
             return False
@@ -95,6 +96,14 @@ class Faults(threading.Thread):
         member.kill()
         time.sleep(self._draw.random())
         member.start()
+
+    def _deploy(self) -> bool:
+        """The leader and its standby end, and the next ones start a few seconds later."""
+        if self._service.leader is None:  # one that is still starting has no handler for the signal
+            return False
+        self._service.end()
+        time.sleep(self._draw.uniform(0.5, 3))
+        return True
 
     def _fill(self) -> bool:
         """No file of the leader may grow: as if its disk were full."""

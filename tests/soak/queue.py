@@ -2,18 +2,29 @@
 
 from __future__ import annotations
 
+import subprocess
+import sys
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 from typing import Any
 
 import hexdag_lab as hx
+from hexdag_lab.lab.lab import connection_of
 
 from . import desk
 from .people import Acknowledged, Team
 
 MAX_OPEN = 30  #: cases, beyond which people add none
 OPEN = ("waiting", "running", "asking", "listening")
+ADD = """
+import sys
+import hexdag_lab as hx
+store, queue, ticket = sys.argv[1:]
+with hx.Lab(store=store, leader=False, owner="dana") as lab:
+    lab.open_run(queue).add({ticket: int(ticket)})
+"""
 
 
 def solve(ticket: int, witness: str, edition: int) -> dict[str, int]:
@@ -58,7 +69,7 @@ class QueueTeam(Team):
 
     def _acts(self, run: hx.Queue, witness: Path) -> Iterator[Callable[[], set[Acknowledged]]]:
         kinds = [self._adds, self._decides, self._answers] * 4
-        kinds += [self._retries, self._cancels, self._edits, self._reverts]
+        kinds += [self._retries, self._cancels, self._edits, self._reverts, self._floods]
         while True:
             yield partial(self.draw.choice(kinds), run, witness)
 
@@ -70,6 +81,25 @@ class QueueTeam(Team):
             run.add({ticket: ticket for ticket in tickets})
             for ticket in tickets:
                 desk.note(witness, "accepted", ticket)
+        return set()
+
+    def _floods(self, run: hx.Queue, witness: Path) -> set[Acknowledged]:
+        """Like webhooks, tickets arrive at once: in threads of this process, and in another."""
+        if len(keys_in(run, *OPEN)) >= MAX_OPEN:
+            return set()
+        known = len(run.cases)
+        *tickets, last = range(known, known + 5)
+
+        def add(ticket: int) -> None:
+            run.add({ticket: ticket})
+            desk.note(witness, "accepted", ticket)
+
+        command = [sys.executable, "-c", ADD, connection_of(self.lab).address, run.id, str(last)]
+        with ThreadPoolExecutor(len(tickets)) as threads:
+            for ticket in tickets:
+                threads.submit(self.log.tried, partial(add, ticket))
+            if subprocess.run(command, capture_output=True, check=False).returncode == 0:
+                desk.note(witness, "accepted", last)
         return set()
 
     def _retries(self, run: hx.Queue, _: Path) -> set[Acknowledged]:
