@@ -79,8 +79,14 @@ def _of_operation(connection: Connection, name: str, key: str, sample: NodeSpec,
     fitting = sample.but(params={param: value for param, value in sample.params.items() if code.accepts(param)})
     new = reloaded_spec(fitting, fn).placed()
     new = connection.shipping.spec(new.but(requires=frozenset({*new.requires, *sample.requires})))
-    old = None
+    return Reload(key, key_of(new), _stored_sample(connection, sample, key), new, name)
+
+
+def _stored_sample(connection: Connection, sample: NodeSpec, key: str) -> NodeSpec | None:
+    """Return a node with the code that an operation has in the run; None if that code is nowhere to be had."""
+    if sample.blob and key_of(sample) == key:
+        return sample
     with suppress(HexdagError):
         if key_of(current(sample)) == key:  # else an edited helper has changed the catalog's function, too
-            old = connection.shipping.spec(current(sample))
-    return Reload(key, key_of(new), old, new, name)
+            return connection.shipping.spec(current(sample))
+    return None

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import warnings
 from collections.abc import Iterator
 from typing import Any
 
@@ -91,6 +92,25 @@ def test_the_catalog_follows_a_reload_and_its_revert(lab: hx.Lab, url: str) -> N
     assert run.revert(to=3).wait(30) == "APPLIED"
     assert asked_for(run, "login") == "new login"
     assert not audit(url, run.id).findings
+
+
+def test_a_revert_gives_the_catalog_its_helper_back_though_that_was_edited_in_place(inline_lab: hx.Lab) -> None:
+    word = "old"
+
+    @hx.node
+    def score(service: str) -> str:
+        return f"{word} {service}"
+
+    inline_lab.catalog = hx.Catalog(score)
+    run = inline_lab.start(hx.Dag.of(node("cart", score)))
+    run.wait(30)
+    word = "new"
+    run.reload(score, rerun=True)
+    assert asked_for(run, "search") == "new search"
+    run.revert(to=1).wait(30)
+    with warnings.catch_warnings():
+        warnings.filterwarnings("ignore", "this change keeps the stored code")
+        assert asked_for(run, "mail") == "old mail"
 
 
 def test_a_model_gets_the_new_code_with_its_new_parameters_and_docstring(inline_lab: hx.Lab) -> None:

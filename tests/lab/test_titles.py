@@ -9,6 +9,7 @@ from dataclasses import replace
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.cli.main import main
 from hexdag_lab.core.base.titles import MAX_GIVEN_TITLE
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.proposals.signatures import voted_on
@@ -125,6 +126,14 @@ def test_a_notice_keeps_the_labs_words(lab: hx.Lab, run: hx.Run, monkeypatch: py
         until(lambda: notifier.sent)
         assert server.told[0]["title"] == "remove fit"
         assert "typo" not in str(server.told)
+
+
+def test_the_terminal_takes_a_title(url: str, dag: hx.Dag) -> None:
+    with hx.Lab(pool="inline", store=url, owner="dana") as lab:
+        lab.start(dag).wait(30)
+    main(["rerun", "run-1", "fit", "--store", url, "--pool", "inline", "--by", "dana", "--title", TITLE])
+    with hx.Lab(pool="inline", store=url, owner="dana") as lab:
+        assert lab.proposal("run-1/p1").title == TITLE
 
 
 def test_signatures_cover_the_title(url: str, dag: hx.Dag) -> None:
