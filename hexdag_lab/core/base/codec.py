@@ -110,8 +110,8 @@ def _state_setter(made: Any) -> Callable[[Any, Sequence[Any]], None]:
 
     def set_state(self: Any, state: Sequence[Any]) -> None:
         # A subclass from a notebook was pickled with its list of fields, which then lacks the new one too.
-        values = {one.name: value for one, value in zip(fields(self), state, strict=False)}
-        defaults = {one.name: _default_of(one, made) for one in own_fields if one.name not in values}
+        values = {part.name: value for part, value in zip(fields(self), state, strict=False)}
+        defaults = {part.name: _default_of(part, made) for part in own_fields if part.name not in values}
         for name, value in (values | defaults).items():
             object.__setattr__(self, name, value)
 

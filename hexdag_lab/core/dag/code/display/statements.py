@@ -23,7 +23,7 @@ def comparable(old: NodeSource | None, new: NodeSource | None) -> tuple[NodeSour
     return old and readable(old), new and readable(new)
 
 
-def uncompared(old: NodeSource, new: NodeSource, changed: Iterable[str]) -> list[Definition]:
+def parts_not_compared(old: NodeSource, new: NodeSource, changed: Iterable[str]) -> list[Definition]:
     """Return the text of the new side's changed objects, if the old side has them only by value, as 0.9 stored them.
 
     `changed` are the names whose digests differ, some with their module in front."""

@@ -48,7 +48,7 @@ from .changed_values import (
 from .exported_clients import is_client, runnable_text
 from .hidden import HIDDEN, NOTHING_HIDDEN, HiddenCode
 from .long_texts import with_texts_on_lines
-from .statements import NOT_COMPARED, comparable, readable, uncompared
+from .statements import NOT_COMPARED, comparable, parts_not_compared, readable
 from .unmoved import in_new_order
 
 FunctionText = Callable[[NodeSpec], str]
@@ -245,7 +245,9 @@ class Differ:
         self._add_values_set_by_main(before, after, set_by_main)
         self._add_other_modules(before, after)
         if old and new and old_source and new_source:
-            self._add_uncompared(name, uncompared(old_source, new_source, changed_names(old.spec.code, new.spec.code)))
+            self._add_uncompared(
+                name, parts_not_compared(old_source, new_source, changed_names(old.spec.code, new.spec.code))
+            )
 
     def _add_uncompared(self, node: str, parts: list[Definition]) -> None:
         """Add the whole text of changed agents and tools whose earlier text is unknown."""

@@ -98,14 +98,14 @@ def _source_of(spec: NodeSpec) -> NodeSource:
     root = as_written(plain_function(spec.fn))
     setup = spec.setup and spec.setup.fn
     capture = Capture(root, spec.data, setup=setup)
-    source = _captured(spec, capture)
+    source = _capture_source(spec, capture)
     with suppress(Exception):  # a framework's object may raise anything, and a diff then says what it cannot show
         if capture.has_agent_objects(source.definitions):
-            return source._replace(by_statements=_captured(spec, _StatementCapture(root, spec.data, setup=setup)))
+            return source._replace(by_statements=_capture_source(spec, _StatementCapture(root, spec.data, setup=setup)))
     return source
 
 
-def _captured(spec: NodeSpec, capture: Capture) -> NodeSource:
+def _capture_source(spec: NodeSpec, capture: Capture) -> NodeSource:
     """Return the source of a node's function, of its options that are code, and of the classes of its parameters."""
     fn = plain_function(spec.fn)
     undecorated = as_written(fn)

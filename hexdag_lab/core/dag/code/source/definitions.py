@@ -161,7 +161,7 @@ class SourceTable:
         node_rows = []
         for source in self._sources:
             indexes = [index_of.setdefault(definition, len(index_of)) for definition in source.definitions]
-            row = [source.module, source.call, indexes, source.options, source.uses]
+            row: list[Any] = [source.module, source.call, indexes, source.options, source.uses]
             has_last_columns = source.set_by_main or source.by_statements
             if source.held or source.tools or has_last_columns:  # last, since stores before format 21 have neither
                 row += [list(map(list, source.held)), list(map(list, source.tools))]
