@@ -135,11 +135,13 @@ def _used_by_cases(state: RunState) -> Iterator[ValueRef | None]:
     cases = queue_of(state).cases
     for case in cases.values():
         yield case.value
-        yield case.edit and case.edit.value
+        if case.edit is not None:
+            yield case.edit.value
         yield from (result.value for result in case.results.values())
     for case in queue_of(state).small_rows():
         yield from case.large_values
-        yield case.edit and case.edit.value
+        if case.edit is not None:
+            yield case.edit.value
     for version in {case.version for case in cases.values() if case.is_open and case.version}:
         yield from (rec.result for rec in records_of(state, version).values())
 
