@@ -11,13 +11,13 @@ import logging
 import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import AsyncExitStack
-from functools import partial
+from functools import lru_cache, partial
 from hashlib import sha256
 from json import dumps, loads
 from typing import Any, TypeVar
 
 from pydantic import TypeAdapter
-from pydantic_ai import Agent, ModelRetry, NativeOutput, Tool, ToolDefinition, ToolOutput, UsageLimits
+from pydantic_ai import Agent, ModelRetry, NativeOutput, RunContext, Tool, ToolDefinition, ToolOutput, UsageLimits
 from pydantic_ai.direct import model_request
 from pydantic_ai.messages import (
     BinaryContent,
@@ -160,32 +160,48 @@ async def _first_answer(mind: Mind, question: ModelQuestion, request: Callable[[
 
 async def _answer(attempt: ModelAttempt) -> Any:
     mind, question, endpoint = attempt.mind, attempt.question, attempt.endpoint
+    may_look = question.look is not None and bool(mind.looks)
+    # A node's return type may be an annotation that cannot be hashed.
+    make_agent = _shared_agent if question.purpose in ("vote", "propose") else _new_agent
+    agent = make_agent(question.form, question.instructions, mind.retries, endpoint.native, may_look)
+    limits = UsageLimits(request_limit=1 + mind.retries + mind.looks)
+    async with connected(endpoint, mind) as model:
+        limited = LimitedModel(model, attempt, partial(_question_key, question, endpoint))
+        result = await agent.run(question.prompt, model=limited, deps=attempt, usage_limits=limits)
+    return result.output
 
-    def get_dag(focus: str, depth: int = 1) -> str:
+
+def _new_agent(form: Any, instructions: str, retries: int, is_native: bool, may_look: bool) -> Agent[ModelAttempt, Any]:
+    """An agent of pydantic-ai that gets its model, and all that is about one question, with each run."""
+
+    def get_dag(context: RunContext[ModelAttempt], focus: str, depth: int = 1) -> str:
         """More of the graph: the nodes within `depth` steps of the node `focus`."""
-        assert question.look is not None
-        return question.look(focus, max(0, min(depth, 10)))
+        look = context.deps.question.look
+        assert look is not None
+        return look(focus, max(0, min(depth, 10)))
 
-    def checked(answer: Any) -> Any:
-        attempt.objections = question.objections(answer)
+    async def checked(context: RunContext[ModelAttempt], answer: Any) -> Any:  # a plain function would get a thread
+        attempt = context.deps
+        attempt.objections = attempt.question.objections(answer)
         if attempt.objections:
             raise ModelRetry("Your answer cannot be used:\n" + "\n".join(f"- {each}" for each in attempt.objections))
         return answer
 
-    form: Any = question.form
     if form is not str:
-        form = (NativeOutput if endpoint.native else ToolOutput)(form)
-    async with connected(endpoint, mind) as model:
-        agent: Agent[None, Any] = Agent(
-            LimitedModel(model, attempt, partial(_question_key, question, endpoint)),
-            output_type=form,
-            instructions=question.instructions,
-            retries=mind.retries,
-            tools=[Tool(get_dag)] if question.look is not None and mind.looks else [],
-        )
-        agent.output_validator(checked)
-        result = await agent.run(question.prompt, usage_limits=UsageLimits(request_limit=1 + mind.retries + mind.looks))
-    return result.output
+        form = (NativeOutput if is_native else ToolOutput)(form)
+    agent: Agent[ModelAttempt, Any] = Agent(
+        name="agent",
+        deps_type=ModelAttempt,
+        output_type=form,
+        instructions=instructions,
+        retries=retries,
+        tools=[Tool(get_dag)] if may_look else [],
+    )
+    agent.output_validator(checked)
+    return agent
+
+
+_shared_agent = lru_cache(maxsize=16)(_new_agent)  # making one writes the whole schema of its form
 
 
 def _question_key(question: ModelQuestion, endpoint: Endpoint, messages: list[ModelMessage]) -> str:
