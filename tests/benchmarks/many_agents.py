@@ -10,7 +10,7 @@ something points to. The specialists, a skeptic and two people vote under `Super
 The models are scripted, keep no memory, and answer from another process. Each run has a new process too, with the
 inline pool. The leader's CPU time leaves out imports, and the thread that plays the people.
 
---once     The specialists watch only the survey, so a lost proposal gets no second chance.
+--once     The specialists watch only the survey, so they examine only the APIs, and get no second chance.
 --against  Also measure another checkout, such as that of an earlier release.
 """
 
@@ -177,20 +177,20 @@ def examined(specs):
     return [spec.params["service"] for spec in specs if spec.code.name.endswith("diagnose")]
 
 
-def figures_of(run, specialists):
+def figures_of(run, specialists, once):
     events = list(run.events())
     approved = {event.proposal for event in events if event.kind == "ProposalApproved"}
     in_graph = examined(run.dag.nodes.values())
     failed = [p for p in run.proposals.values() if p.id in approved and p.state in ("CONFLICTED", "REJECTED")]
     has_verdict = "verdict_1" in run.nodes and run.nodes["verdict_1"].state == "SUCCEEDED"
     weighed = set(run.result("verdict_1")) if has_verdict else set()
-    services = {service for number in range(specialists) for service in services_of(number)}
+    ideas = [service for number in range(specialists) for service in services_of(number)[: 1 if once else 2]]
     return {
         "status": str(run.status),
-        "ideas": 2 * specialists,
+        "ideas": len(ideas),
         "proposals": len(run.proposals),
         "approved and lost": len(failed),
-        "services in the verdict": f"{len(weighed)} of {len(services)}",
+        "services in the verdict": f"{len(weighed)} of {len(set(ideas))}",
         "examined twice": len(in_graph) - len(set(in_graph)),
         "holds that ran out": sum(event.kind == "HoldEnded" and "no answer" in event.why for event in events),
         "events": len(events),
@@ -216,7 +216,7 @@ def investigate_outage(specialists, options):
             run = lab.start(goal="Find the cause of the outage", inputs={"incident": incident})
             requests = play_people(run, options.pace, options.seconds)
             cpu = leaders_cpu() - before
-            figures = figures_of(run, specialists)
+            figures = figures_of(run, specialists, options.once)
         calls = int(server.communicate()[0])
     return figures | {"model calls": calls, "requests to people": requests, CPU: round(cpu / calls, 4)}
 
