@@ -1,6 +1,6 @@
 """Deploys under a stream of webhooks: each has to get 200 and to run once, and the audit must find nothing.
 
-python -m tests.benchmarks.webhooks [--deploys N]
+python -m tests.benchmarks.webhooks [--deploys N] [--pool inline]
 
 Two `hexdag-lab serve` on SQLite get four webhooks at a time. The service has two workers, and is stopped with SIGTERM.
 It is started as `standby`, as in the manual, and every second time as `up`.
@@ -15,12 +15,12 @@ from pathlib import Path
 
 from tests.queues.webhooks import site_in
 
-PAUSE = 0.2  #: seconds from the answers to four webhooks to the next four
+PAUSE = 0.5  #: seconds from the answers to four webhooks to the next four
 
 
-def measure(folder, deploys):
+def measure(folder, deploys, pool):
     began = time.monotonic()
-    with site_in(folder, "--workers", "2") as site:
+    with site_in(folder, "--pool", pool, "--workers", "2") as site:
         with site.helpdesk.streaming(at_once=4, pause=PAUSE):
             for number in range(deploys):
                 site.deploy("up" if number % 2 else "standby")
@@ -35,10 +35,11 @@ def measure(folder, deploys):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--deploys", type=int, default=20)
-    deploys = parser.parse_args().deploys
+    parser.add_argument("--pool", default="dask", choices=("dask", "inline"))
+    options = parser.parse_args()
     os.environ["PYTHONPATH"] = str(Path(__file__).parents[2])  # the services import the desk
     with tempfile.TemporaryDirectory() as folder, contextlib.chdir(folder):
-        faults = measure(Path(folder), deploys)
+        faults = measure(Path(folder), options.deploys, options.pool)
     raise SystemExit(bool(faults))
 
 

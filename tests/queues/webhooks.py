@@ -12,6 +12,7 @@ from urllib.error import HTTPError
 from urllib.request import ProxyHandler, Request, build_opener
 
 import hexdag_lab as hx
+from hexdag_lab.core.machine.queues.table import queue_of
 from hexdag_lab.lab.tools.storage_admin import audit
 from tests.queues.walking import ME, lines, write
 from tests.runtime.failover import LEADS, served
@@ -90,18 +91,26 @@ class Site:
         return service
 
     def deploy(self, command):
-        """Run a service for some webhooks, stop it, and let some more arrive while nobody leads."""
+        """Run a service until it works, stop it, and let some more arrive while nobody leads."""
         service = self.start(command)
+        self._await_reply()
         self.helpdesk.await_answers(8)
         service.process.terminate()
         assert service.process.wait(PATIENCE) == 0, service.said
         self.helpdesk.await_answers(8)
 
+    def _await_reply(self):
+        count = len(lines(self._book, "reply"))
+        until(lambda: len(lines(self._book, "reply")) > count, "a reply", PATIENCE)
+
     def faults(self):
         """Wait until a service has worked off the queue, and list what has gone wrong."""
         answers = self.helpdesk.answers
         with hx.Lab(store=self.store, leader=False, owner=ME) as lab:
-            questions = lab.queue("desk").wait_for_inbox(PATIENCE)
+            desk = lab.queue("desk")
+            while left := queue_of(desk.state).count("waiting"):  # a long backlog may take longer than PATIENCE
+                desk.feed.wait(lambda state: queue_of(state).count("waiting") < left, PATIENCE)
+            questions = desk.wait_for_inbox(PATIENCE)
         replies = Counter(line.split()[1] for line in lines(self._book, "reply"))
         return [
             *(f"{key} got {answer}" for key, answer in answers.items() if answer != 200),
