@@ -188,6 +188,7 @@ bench: install ## the published figures
 	$(BIN)/python -m tests.benchmarks.groups
 	$(BIN)/python -m tests.benchmarks.health
 	$(BIN)/python -m tests.benchmarks.deploys
+	$(BIN)/python -m tests.benchmarks.webhooks
 	$(BIN)/python -m tests.benchmarks.growth
 	$(BIN)/python -m tests.benchmarks.item_table
 	$(BIN)/python -m tests.benchmarks.model_calls
