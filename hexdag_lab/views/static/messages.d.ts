@@ -1364,6 +1364,7 @@ export interface CardData {
   run: string;
   run_label: string;
   heading: string;
+  action: string;
   by: string;
   at: number;
   why: string;
@@ -1817,7 +1818,7 @@ export interface CallVote {
  * What the approver of a call needs to know of its case's group.
  *
  * Attributes:
- *     count: How many messages the case has not read. `unread` has the latest of them, the oldest first.
+ *     count: How many messages the case has not read, or were edited. `unread` has the latest of both kinds.
  *     earlier: The latest ones before those.
  *     polled_at: When the source was last read, in unix seconds.
  */

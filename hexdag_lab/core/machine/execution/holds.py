@@ -113,7 +113,7 @@ def _below(dag: Dag, nodes: set[str]) -> frozenset[str]:
 def held_for_changes(state: RunState) -> dict[str, str]:
     """The nodes that wait for an approved change that touches them, each with the id of its proposal."""
     proposals = _holding_changes(state)
-    held = {}
+    held: dict[str, str] = {}
     for proposal in reversed(proposals):
         needed = _needed_by(state, proposal, proposals)
         held |= {node: proposal.id for node in proposal.holds if node not in needed}
