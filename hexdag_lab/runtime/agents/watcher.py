@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
+from typing import Any
 
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.machine.events import AnyEvent
@@ -10,9 +11,11 @@ from hexdag_lab.core.machine.state import RunState
 
 
 class Watcher(ABC):
-    """Base of such functions. They get an event, or a list of the events that have piled up.
+    """Base of such functions. The desk calls the other methods on its event loop, so they have to be quick."""
 
-    The desk calls these methods on its event loop, so they have to be quick."""
+    @abstractmethod
+    async def __call__(self, event: AnyEvent | list[AnyEvent], context: Any) -> Changeset | None:
+        """Answer an event, or those that have piled up."""
 
     @abstractmethod
     def wants(self, event: AnyEvent, agent: str, state: RunState) -> bool:
