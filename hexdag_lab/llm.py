@@ -83,6 +83,7 @@ from .core.dag.node import NodeSpec
 from .core.machine.events import UNHOOKED, AnyEvent, BallotCast, CaseEnded, ProposalRejected
 from .core.machine.execution.holds import is_about_nodes
 from .core.machine.explain.story import sentence
+from .core.machine.proposals.lineage import came_too_late
 from .core.machine.queues.table import is_stage
 from .core.machine.state import RunState
 from .core.machine.studies.opening import terms_of
@@ -793,7 +794,11 @@ async def _drafted(mind: Mind, context: Context, occasion: _Occasion, edits: boo
     def change_for(answer: Any) -> Changeset | list[str]:
         known = context.catalog.operations  # also those that are not shown: they limit the parameters of their nodes
         replans = state if mind.plans else None
-        return change_of(answer, state.dag, known, inputs=inputs, replans=replans, set_prompts=set_prompts)
+        change = change_of(answer, state.dag, known, inputs=inputs, replans=replans, set_prompts=set_prompts)
+        revised = None if occasion.turn is None else state.proposals.get(occasion.turn.proposal)
+        if isinstance(change, Changeset) and came_too_late(revised):
+            return change.with_intent(interrupts_targets=True)
+        return change
 
     def errors_in(answer: Any) -> list[str]:
         made = change_for(answer)

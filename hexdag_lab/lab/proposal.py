@@ -390,7 +390,7 @@ class ProposalHandle(ProposalView):
         except AlreadyDecided as late:
             # A program that votes on all its proposals in turn cannot know that an earlier vote has ended this one.
             if self._proposal.was_overtaken:
-                return Voted(safe_line(f"the vote does not count, because {self._id} is {self.state}: {self.why}"))
+                return self._remark_on_overtaken(message)
             view = RunView(self.run_state, self._connection.client.reader(self._run_id))
             raise with_edits(late, view, self._id, message.by) from None
         evidence = self._proposal.evidence
@@ -407,6 +407,13 @@ class ProposalHandle(ProposalView):
         if deciders and self.state is ProposalState.OPEN and (not remarks or evidence is not None):
             remarks.append(f"the vote is recorded, but does not decide: {self._id} waits for {deciders}")
         return Voted("; ".join(remarks)) if remarks else None
+
+    def _remark_on_overtaken(self, ballot: ms.CastBallot) -> Voted:
+        remark = safe_line(f"the vote does not count, because {self._id} is {self.state}: {self.why}")
+        is_from_code = ballot.via == "notebook" and not ballot.seen  # a card and a terminal show the remark
+        if is_from_code and ballot.choice is Choice.APPROVE and self.state is ProposalState.CONFLICTED:
+            warn_user(remark, UserWarning)
+        return Voted(remark)
 
     def _what_is_covered(self) -> str:
         """Say how many calls the answer "it was done" has settled, and how many are left."""
@@ -551,7 +558,7 @@ class ProposalHandle(ProposalView):
             raise Refused(f"{self._id} was applied", rule="applied", fix="run.rerun(node) runs a node again")
         who = name_of(by or self._connection.owner)
         change = set_in_name_of(old.changeset, who)
-        change = with_late_reruns(self.run_state, change.with_intent(reruns_targets=False))
+        change = with_late_reruns(self.run_state, change.with_intent(reruns_targets=False, interrupts_targets=False))
         return submit(
             self._connection,
             self._run_id,

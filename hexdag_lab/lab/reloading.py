@@ -12,7 +12,7 @@ from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.code.source.text_nodes import is_text
 from hexdag_lab.core.dag.code_change import is_same_function, nodes_of, reloaded, reloaded_spec
 from hexdag_lab.core.dag.node import NodeLike, NodeSpec, current, spec_of
-from hexdag_lab.core.dag.reloads import Reload
+from hexdag_lab.core.dag.reloads import Reload, with_new_code
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.runtime.agents.stored_catalog import catalog_for
 
@@ -33,6 +33,7 @@ def reload_change(connection: Connection, state: RunState, fn: NodeLike, *, reru
     for name, old in operations.items():
         reload = _of_operation(connection, name, state.operations[name].key, old, fn)
         reloads[reload.old_key, name] = reload
+        change = _with_nodes_of(state, change, reload, rerun=rerun)
     renewed_keys = {key for key, _ in reloads}
     for old, new in _samples(state, change, fn):
         if (key := key_of(old)) not in renewed_keys:
@@ -40,6 +41,15 @@ def reload_change(connection: Connection, state: RunState, fn: NodeLike, *, reru
             new = connection.shipping.spec(new)
             reloads[key, ""] = Reload(key, key_of(new), old, new)
     return replace(change, reloads=tuple(reload for reload in reloads.values() if reload.old_key != reload.new_key))
+
+
+def _with_nodes_of(state: RunState, change: Changeset, reload: Reload, *, rerun: bool) -> Changeset:
+    """Add the nodes of a reloaded operation whose function came from elsewhere, such as a module or an outer scope."""
+    for name, old in state.dag.nodes.items():
+        if name not in change.nodes and key_of(old) == reload.old_key != reload.new_key:
+            new = with_new_code(old, [reload])
+            change = change.replace_node(name, new, running="finish_old", finished="rerun" if rerun else "keep")
+    return change
 
 
 def _samples(state: RunState, change: Changeset, fn: NodeLike) -> Iterator[tuple[NodeSpec, NodeSpec]]:

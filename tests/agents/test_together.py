@@ -237,7 +237,8 @@ def test_a_program_may_still_vote_on_a_proposal_that_its_last_vote_has_ended():
         run = lab.start(hx.Dag.of(window))
         first, second = (run.set_params("window", {"low": low}, by="scout") for low in (2, 3))
         first.vote("dana", "approve")
-        assert str(second.vote("dana", "approve")).startswith(f"the vote does not count, because {second.id} is CONF")
+        with pytest.warns(UserWarning, match=f"the vote does not count, because {second.id} is CONFLICTED"):
+            second.vote("dana", "approve")
         second.withdraw()
         assert second.state == "CONFLICTED"
 

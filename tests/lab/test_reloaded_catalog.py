@@ -12,6 +12,7 @@ import hexdag_lab as hx
 from hexdag_lab.agent_tools.toolbox import Toolbox
 from hexdag_lab.lab.tools.storage_admin import audit
 from hexdag_lab.testing.endpoint import ScriptedEndpoint, in_turn
+from hexdag_lab.views.session.user_session import Identity, UserSession, perform
 from tests.lab import gates
 from tests.lab.conftest import leading, two_labs, until
 
@@ -375,3 +376,55 @@ def test_a_reload_whose_leader_was_killed_during_the_vote_still_reaches_all(url:
             run.run_stale()
         assert asked_for(run, "login") == "new login"
         assert {spec.code.digest for spec in run.dag.nodes.values()} == {NEW.spec.code.digest}
+
+
+def test_a_function_from_another_scope_reaches_the_nodes_of_its_operation():
+    def before():
+        def ratios(year: int = 2026) -> str:
+            return "old"
+
+        return ratios
+
+    def ratios(year: int = 2026) -> str:
+        return "new"
+
+    catalog = hx.Catalog(before())
+    with hx.Lab(pool="inline", store="memory://", catalog=catalog) as lab:
+        run = lab.start(hx.Dag.of(catalog.operation("ratios").node("ratios_1", {"year": 2025})))
+        run.wait(60)
+        run.reload(ratios, rerun=True)
+        assert run.wait(60) == {"ratios_1": "new"}
+
+
+def returning(value: int):
+    def candidate() -> int:
+        return value
+
+    return candidate
+
+
+@pytest.mark.parametrize(("is_reverted", "value"), [(False, 1), (True, 2)])
+def test_code_that_an_agent_has_chosen_outside_the_catalog_is_not_swapped(is_reverted: bool, value: int) -> None:
+    with hx.Lab(pool="inline", store="memory://", owner="dana") as lab:
+        lab.add_agent(hx.Agent("scout", role="executor"))
+        run = lab.start(hx.Dag.of(returning(1)))
+        run.wait(60)
+        run.reload(returning(2), rerun=True)
+        run.wait(60)
+        if is_reverted:
+            run.revert(to=1)
+        run.propose(run.dag.add_node(hx.NodeSpec("chosen", returning(value))), by="scout").vote("dana", "approve")
+        assert run.wait(60)["chosen"] == value
+
+
+def test_an_edited_reload_still_reaches_a_node_that_came_during_the_vote() -> None:
+    with hx.Lab(pool="inline", store="memory://", owner="dana") as lab:
+        lab.add_agent(hx.Agent("scout", role="executor"))
+        run = lab.start(hx.Dag.of(*(hx.NodeSpec(name, returning(1)) for name in ("kept", "unticked"))))
+        reload = run.reload(returning(2), by="scout", rerun=True)
+        run.propose(run.dag.add_node(hx.NodeSpec("late", returning(1))))
+        run.wait_for_inbox(60)
+        click = {"act": "edit", "proposal": reload.id, "kept": ["kept"], "values": []}
+        assert not perform(UserSession(lab, Identity("dana", "notebook")), run, click)
+        run.run_stale()
+        assert run.wait(60) == {"kept": 2, "late": 2, "unticked": 1}

@@ -101,10 +101,8 @@ def outcomes(seed: int) -> Counter:
             lab.propose(agent, changes[agent], agent)
             if agent in early:
                 early.remove(agent)
-                continue
-            for _ in range(2):  # it has a second vote if another has made the same edit of a node
-                if lab[agent].state == "OPEN":
-                    lab.approve(agent)
+            elif lab[agent].state == "OPEN":
+                lab.approve(agent)
         for agent, change in changes.items():
             state = lab[agent].state
             assert state in ("APPLIED", "SUPERSEDED", "CONFLICTED"), (seed, order, agent, lab[agent].why)

@@ -136,6 +136,9 @@ def _vote_on(lab: Lab, id_: str, options: argparse.Namespace, *, in_bulk: bool =
         print(f"{id_}: {said}")
         return
     proposal = lab.proposal(voted_on)
+    if said and proposal.run_state.proposals[proposal.id].was_overtaken:
+        print(said)
+        return
     print(f"{proposal.id}: {proposal.state}, {proposal.tally}")
     if proposal.step is not None and proposal.step.corrected_by:
         print(f"corrected: {proposal.summary}")

@@ -15,12 +15,14 @@ class Intent:
         generated: The new nodes that the lab has named, and may name again: the first name -> the present one.
         is_requested: Whether a person has asked a model for it. Its nodes then run, even if the graph has equal ones.
         reruns_targets: Whether a finished node that it gives a further input runs again, without `finished=`.
+        interrupts_targets: Whether that also holds for a node that runs for the first time.
         is_revert: Whether it goes back to an earlier version. A merge with another change would not be that version.
     """
 
     generated: FrozenDict[str] = FrozenDict()
     is_requested: bool = False
     reruns_targets: bool = False
+    interrupts_targets: bool = False
     is_revert: bool = False
 
 

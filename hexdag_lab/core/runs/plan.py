@@ -54,7 +54,8 @@ def reopened_for(changeset: Changeset, look: RecordOf) -> tuple[str, ...]:
         runs_again = _at_work(rec) and rec.had_result
         handling = changeset.handling.get(name)
         if handling is None:
-            is_reopened = (runs_again or rec.state in PASSED) and _only_gets_inputs(changeset, name)
+            is_interrupted = runs_again or (_at_work(rec) and changeset.intent.interrupts_targets)
+            is_reopened = (is_interrupted or rec.state in PASSED) and only_gets_inputs(changeset, name)
         else:
             is_reopened = runs_again and (handling.running, handling.finished) == ("refuse", "rerun")
         if is_reopened:
@@ -62,7 +63,8 @@ def reopened_for(changeset: Changeset, look: RecordOf) -> tuple[str, ...]:
     return tuple(found)
 
 
-def _only_gets_inputs(changeset: Changeset, name: str) -> bool:
+def only_gets_inputs(changeset: Changeset, name: str) -> bool:
+    """Whether an agent's change gives a node further inputs, and does nothing else to it."""
     if not changeset.intent.reruns_targets or name in changeset.nodes:
         return False
     edges = [edge for (_, down), edge in changeset.edges.items() if down == name]

@@ -37,7 +37,7 @@ class Caps:
         proposals: The number of proposals.
         nodes: The number of nodes that one proposal may add or replace.
         depth: The number of proposals that may follow from each other. A proposal is one deeper than the proposal that
-            it answers, or that added the node which made it.
+            it answers or undoes, or that added the node which made it.
         cost: The cost of the work that its proposals may start, by the nodes' own estimates.
 
     Raises:

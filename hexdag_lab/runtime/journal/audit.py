@@ -30,7 +30,7 @@ from hexdag_lab.core.machine.budget.budget_requests import ASKER
 from hexdag_lab.core.machine.evolve import evolve
 from hexdag_lab.core.machine.explain.diffs import proposal_diff
 from hexdag_lab.core.machine.explain.title import title_of
-from hexdag_lab.core.machine.proposals.apply_proposal import deciders, lacks_only_additions
+from hexdag_lab.core.machine.proposals.apply_proposal import deciders, keeps_ballots
 from hexdag_lab.core.machine.proposals.new_code import rebased_with_code, with_late_nodes
 from hexdag_lab.core.machine.proposals.param_merging import with_merged_params
 from hexdag_lab.core.machine.proposals.renewal import is_copy
@@ -742,10 +742,10 @@ def _fitted_on_approval(proposal: Proposal, state: RunState) -> bytes | None:
 
     It is None if more differs."""
     rebased = proposal.changeset.rebase(state.dag)
-    if not isinstance(rebased, Changeset) or not lacks_only_additions(rebased, proposal.changeset):
+    if not isinstance(rebased, Changeset) or not keeps_ballots(state, rebased, proposal.changeset):
         return None
     if rebased.reloads:
-        rebased = with_late_nodes(state, rebased, proposal.base)
+        rebased = with_late_nodes(state, rebased, proposal)
     return rebased.digest if isinstance(rebased, Changeset) else None
 
 

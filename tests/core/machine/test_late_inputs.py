@@ -69,6 +69,16 @@ def test_a_node_that_runs_for_the_first_time_is_not_interrupted():
     assert [check.rule for check in lab["logs"].checks if not check.ok] == ["frozen-input"]
 
 
+@pytest.mark.parametrize("effects", [False, True])
+def test_the_revision_of_an_approved_input_may_restart_the_node_that_was_in_its_way(effects):
+    lab = Team(Dag.of(operation("report", "report", effects=effects)), Majority(), more=[HEAVY])
+    feed(lab, "logs")
+    lab.begins("report")
+    assert not passes(lab, "logs")
+    lab.revise("again", lab.change().add_node(operation("logs", "logs")).add_edge("logs", "report"), "east")
+    assert (lab["again"].effect.restart, passes(lab, "again")) == (("report",), not effects)
+
+
 def test_a_person_still_has_to_say_that_the_node_runs_again():
     lab = team()
     lab.runs("report")

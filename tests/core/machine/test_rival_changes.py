@@ -71,6 +71,17 @@ def test_changes_of_one_parameter_conflict_even_if_the_values_look_equal(value):
     assert lab["p2"].state == "CONFLICTED"
 
 
+@pytest.mark.parametrize(("finished", "state"), [("rerun", "APPLIED"), ("keep", "OPEN")])
+def test_the_same_edit_twice_keeps_the_ballots_unless_the_first_has_kept_the_old_result(finished, state):
+    lab = Team(DAG)
+    lab.runs("load", "fit")
+    lab.propose("p2", with_params(feeds(lab, "logs"), "fit", a=2), "west")
+    spec = lab["p2"].changeset.nodes["fit"].new
+    lab.propose("p1", lab.change().replace_node("fit", spec, finished=finished), "dana")
+    lab.approve("p2")
+    assert lab["p2"].state == state
+
+
 def test_new_code_and_a_parameter_conflict():
     lab = Team(DAG)
     base = lab.change()
@@ -96,7 +107,7 @@ def test_a_conflict_says_who_changed_what_and_what_happens_next():
     lab = Team(DAG)
     rivals(lab)
     lab.approve("p1")
-    cause = "this change changes fit, but meanwhile east has changed it (p1, v2)"
+    cause = "this change gives fit a=3, but meanwhile east has set a=2 (p1, v2)"
     assert (lab["p2"].state, lab["p2"].why) == ("CONFLICTED", f"{cause}. west is asked again")
     assert [(turn.occasion, turn.text) for turn in lab.state.discussion.open] == [("revision", cause)]
 
@@ -212,6 +223,50 @@ def test_lost_work_is_named_until_somebody_brings_it():
     lab.propose("more", lab.change(), "dana", raises=Budget(cost=5))
     lab.propose("p3", feeds(lab, "two", cost=3), "dana")
     assert lost_work(lab.state) == []
+
+
+def test_another_input_of_the_same_node_does_not_make_up_for_a_lost_one():
+    lab = Team(DAG.add_node(operation("logs", "logs")).add_node(operation("traces", "traces")))
+    lab.propose("lost", lab.change().add_edge("logs", "report"), "mute")
+    lab.runs("load", "fit")
+    lab.begins("report")
+    lab.approve("lost")
+    lab.succeeds("report")
+    lab.propose("other", lab.change().add_edge("traces", "report"), "mute")
+    lab.approve("other")
+    assert [sentence[:4] for sentence in lost_work(lab.state)] == ["lost"]
+
+
+@pytest.mark.parametrize(("params", "is_named"), [({"b": 9}, True), ({"a": 9}, False)])
+def test_a_lost_value_is_named_until_a_person_sets_that_parameter(params, is_named):
+    lab = Team(DAG)
+    rivals(lab, "mute", apply_from="after:load")
+    lab.approve("p2", "p1")
+    lab.tick(1)
+    lab.propose("p3", with_params(lab.change(), "fit", **params), "dana")
+    assert bool(lost_work(lab.state)) is is_named
+
+
+def test_two_agents_that_undo_each_other_reach_the_default_depth_but_a_tuner_does_not():
+    lab = Team(DAG)
+    for number in range(52):
+        lab.propose(f"tune{number}", with_params(lab.change(), "fit", b=number + 2), "north")
+        lab.approve(f"tune{number}")
+    for number in range(51):
+        lab.propose(f"undo{number}", with_params(lab.change(), "fit", a=2 - number % 2), ("east", "west")[number % 2])
+        if lab[f"undo{number}"].state == "OPEN":
+            lab.approve(f"undo{number}")
+    assert lab.state.version == 1 + 52 + 50
+    assert "east may have at most 50 proposals that cause one another" in troubles(lab.state)[0]
+
+
+def test_the_second_subgraph_of_one_name_conflicts_at_once():
+    lab = Team(DAG)
+    base = lab.change()
+    for id_, node, by in (("p1", "logs", "east"), ("p2", "traces", "west")):
+        lab.propose(id_, base.add_subgraph("load", Dag.of(operation(node, node)), name="asia"), by)
+    lab.approve("p1")
+    assert (lab["p2"].state, lab["p2"].other, lab.turns()) == ("CONFLICTED", "p1", [("west", "revision", "p2")])
 
 
 # -- apply_from

@@ -16,7 +16,7 @@ from hexdag_lab.core.machine.case_tests.review import requests_for
 from hexdag_lab.core.machine.proposals import signatures
 from hexdag_lab.core.machine.proposals.apply_proposal import end, missing_votes
 from hexdag_lab.core.machine.proposals.conflicts import cause_of
-from hexdag_lab.core.machine.proposals.lineage import has_revisions_left, may_try_again, task_of
+from hexdag_lab.core.machine.proposals.lineage import came_too_late, has_revisions_left, may_try_again, task_of
 from hexdag_lab.core.machine.proposals.lineage import is_revisable as is_revisable
 from hexdag_lab.core.machine.proposals.proposals import at_rest
 from hexdag_lab.core.machine.state import RunState
@@ -169,7 +169,10 @@ def ask_again(step: Step, proposal: Proposal) -> None:
     """Give an agent a turn if its proposal has ended in a conflict, or was rejected by a check since the vote."""
     state = step.state
     if proposal.conflict is not None:
-        cause = cause_of(proposal.conflict, state.proposals.get(proposal.other))
+        cause = cause_of(proposal, proposal.conflict, state.proposals.get(proposal.other))
+    elif proposal.broken is not None and came_too_late(proposal):
+        node = proposal.broken.node
+        cause = f"it was approved, but {node} runs by now. If you propose it again, {node} starts again with that input"
     elif proposal.broken is not None:
         cause = f"it was approved, but since the vote, {proposal.broken.message}"
     else:

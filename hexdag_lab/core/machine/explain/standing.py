@@ -10,7 +10,7 @@ from hexdag_lab.core.base.wording import (
     span,
 )
 from hexdag_lab.core.dag.conflict import Conflict
-from hexdag_lab.core.machine.proposals.apply_proposal import lacks_only_additions, waiting
+from hexdag_lab.core.machine.proposals.apply_proposal import keeps_ballots, waiting
 from hexdag_lab.core.machine.proposals.impact import reaches_further
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.steps.unmarked_tools import describe_unmarked
@@ -206,7 +206,7 @@ def _revalidated(state: RunState, proposal: Proposal) -> str:
     if rebased.empty:
         return f"already applied in v{state.version}"
     if rebased.digest != proposal.changeset.digest:
-        if lacks_only_additions(rebased, proposal.changeset):
+        if keeps_ballots(state, rebased, proposal.changeset):
             return f"v{state.version} has a part of it already, which does not run twice"
         return f"partly applied in v{state.version} already; if approved, the rest needs a new vote"
     if state.queue is not None:  # it has no work to lose

@@ -72,8 +72,8 @@ def lost_work(state: RunState) -> list[str]:
     for proposal in lost_proposals(state):
         why, check = why_and_check(proposal)
         if proposal.conflict is not None:
-            why = cause_of(proposal.conflict, state.proposals.get(proposal.other))
-        fix = "propose it again"
+            why = cause_of(proposal, proposal.conflict, state.proposals.get(proposal.other))
+        fix = "propose it again" if proposal.conflict is None else "make that change on the graph as it is now"
         if check is not None and check.rule not in ("finished", "frozen-input"):  # `propose_again` reruns such nodes
             fix = f"{check.fix}, and then {fix}"
         subject = f"{proposal.id} by {proposal.proposer} ({proposal.action})"

@@ -33,7 +33,7 @@ from hexdag_lab.core.votes.policies.people import opinion_of
 from hexdag_lab.core.votes.policy import Verdict
 
 from .checks import CHECKS, examine
-from .conflicts import cause_of, next_step, rival_of
+from .conflicts import cause_of, next_step, rival_of, taken_subgraph
 from .generated_names import free_names
 from .impact import busy, reaches_further
 from .late_inputs import with_rerun_risks
@@ -124,6 +124,8 @@ def refit(step: Step, proposal: Proposal, by: str) -> Changeset | None:
     rebased = merged.rebase(step.state.dag)
     if isinstance(rebased, Conflict):
         conflict(step, proposal, rebased, by)
+    elif (clash := taken_subgraph(step.state, rebased)) is not None:
+        conflict(step, proposal, clash, by)
     elif rebased.empty:
         end(step, ev.ProposalSuperseded, proposal.id, "already applied", by)
     elif recoded is not proposal.changeset:
@@ -138,11 +140,13 @@ def refit(step: Step, proposal: Proposal, by: str) -> Changeset | None:
     return None
 
 
-def lacks_only_additions(rebased: Changeset, voted: Changeset) -> bool:
-    """Whether a rebase has dropped nothing but new nodes and edges. The ballots then stand: the work is the same."""
-    nodes = (node for name, node in voted.nodes.items() if name not in rebased.nodes)
-    edges = (edge for ends, edge in voted.edges.items() if ends not in rebased.edges)
-    return all(node.old is None for node in nodes) and all(edge.old is None for edge in edges)
+def keeps_ballots(state: RunState, rebased: Changeset, voted: Changeset) -> bool:
+    """Whether the parts that a rebase has dropped are in the run as they were voted on, so that the ballots stand.
+
+    They are not if another change has made the same edit, but has left the node its old result."""
+    edited = {name for name in voted.changed if name not in rebased.nodes}
+    edited.update(down for up, down in voted.edges if (up, down) not in rebased.edges and down not in voted.added)
+    return not any(name in state.nodes and state.nodes[name].stale for name in edited)
 
 
 def apply_change(step: Step, id_: str, by: str) -> None:
@@ -151,10 +155,10 @@ def apply_change(step: Step, id_: str, by: str) -> None:
     if rebased is None:
         return None
     proposal = step.state.proposals[id_]
-    if lacks_only_additions(rebased, proposal.changeset):
+    if keeps_ballots(step.state, rebased, proposal.changeset):
         proposal = replace(proposal, changeset=rebased)
     if rebased.reloads:
-        widened = with_late_nodes(step.state, rebased, proposal.base)
+        widened = with_late_nodes(step.state, rebased, proposal)
         if isinstance(widened, Conflict):
             return conflict(step, proposal, widened, by)
         if rebased.digest == proposal.changeset.digest:
@@ -296,8 +300,8 @@ def conflict(step: Step, proposal: Proposal, found: Conflict, by: str) -> None:
     step.emit(
         ev.ProposalConflicted,
         proposal=proposal.id,
-        why=f"{cause_of(found, rival)}. {next_step(step.state, proposal)}",
-        by=by,
+        why=f"{cause_of(proposal, found, rival)}. {next_step(step.state, proposal)}",
+        by=by if rival is None else rival.proposer,
         conflict=found,
         other="" if rival is None else rival.id,
         told=tuple(sorted(told)),

@@ -49,7 +49,7 @@ def examine(
     checks += _unbound(state, rebased)
     checks += _capabilities(state, rebased)
     checks += _agents(state, rebased)
-    checks += _subgraph_names(state, rebased)
+    checks += subgraph_checks(state, rebased)
     if state.queue is not None:
         checks += _of_queue(state, rebased)
         stages = {*graph_of(state).stages, *split_graph(rebased.target, state.queue.terms.source).stages}
@@ -116,7 +116,7 @@ def _agents(state: RunState, rebased: Changeset) -> list[Check]:
     return found
 
 
-def _subgraph_names(state: RunState, rebased: Changeset) -> list[Check]:
+def subgraph_checks(state: RunState, rebased: Changeset) -> list[Check]:
     """The failed checks of subgraphs whose names others have. A revert may complete one that has lost nodes."""
     assert rebased.target is not None
     found = []
@@ -125,7 +125,7 @@ def _subgraph_names(state: RunState, rebased: Changeset) -> list[Check]:
         is_earlier = any(version.subgraphs.get(name) == nodes for version in state.versions)
         if present and not (is_earlier and set(present) <= set(nodes)):
             text = f"the graph already has a subgraph {name!r}, with {present[0]}"
-            found.append(Check("subgraph", False, text, "", "give this one another name"))
+            found.append(Check("subgraph", False, text, name, "give this one another name"))
     return found
 
 

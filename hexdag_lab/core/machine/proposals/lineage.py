@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.proposals.turn import MAX_REVISIONS, AgentTurn
+from hexdag_lab.core.runs.plan import only_gets_inputs
 from hexdag_lab.core.votes.ballot import Choice
 
 Task = tuple[str, str]  #: the occasion and the node of a first plan or a repair
@@ -60,6 +61,13 @@ def count_revisions(state: RunState, proposal: Proposal) -> int:
 def is_refused_by_person(proposal: Proposal) -> bool:
     """Whether a person has rejected or edited a proposal, even if the others have outvoted that person."""
     return bool(proposal.edited_by) or any(ballot.choice is Choice.REJECT for ballot in proposal.ballots_of_people)
+
+
+def came_too_late(proposal: Proposal | None) -> bool:
+    """Whether an approved input was rejected because its node had begun its first run. A revision may restart that."""
+    if proposal is None or proposal.broken is None or proposal.broken.rule != "frozen-input":
+        return False
+    return only_gets_inputs(proposal.changeset, proposal.broken.node)
 
 
 def may_try_again(state: RunState, proposal: Proposal) -> bool:

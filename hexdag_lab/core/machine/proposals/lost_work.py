@@ -2,15 +2,22 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import replace
+from itertools import pairwise
 
+from hexdag_lab.core.dag.catalog import key_of
+from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.conflict import Conflict
+from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.renaming import renamed
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 
 from .generated_names import free_names
 from .lineage import forerunners, is_refused_by_person
+
+Subject = tuple[str, str, str]  #: its kind, and one or two names
 
 _FAILED = (ProposalState.CONFLICTED, ProposalState.REJECTED, ProposalState.EXPIRED)
 
@@ -40,23 +47,38 @@ def _is_dealt_with(state: RunState, proposal: Proposal) -> bool:
 
 
 def _has_come(state: RunState, proposal: Proposal) -> bool:
-    """Whether later proposals have brought the same work, or have decided about the same nodes again."""
+    """Whether later proposals have brought the same work, or have decided about the same things again."""
     change = proposal.changeset
-    later_versions = [version for version in state.versions if version.at >= (proposal.decided_at or 0.0)]
-    later = [state.proposals[version.proposal] for version in later_versions if version.proposal]
-    later = [other for other in later if other.at >= (proposal.decided_at or 0.0) and other.id != proposal.other]
-    given_names = set(change.touches).difference(change.intent.generated.values())
-    if given_names == set(change.touches) and change.touches:
-        for other in later:
-            is_entitled = other.by == proposal.by or _is_by_person(state, other)
-            if is_entitled and given_names.issubset(other.changeset.touches):
-                return True
+    subjects = _subjects(change, state.versions[proposal.base - 1].dag)
+    if subjects and not change.intent.generated and any(subjects <= other for other in _decided_since(state, proposal)):
+        return True
     # Any twin in the graph will do, whoever has added it.
     anybodys = replace(proposal, by="", changeset=change.with_intent(is_requested=False))
     rebased = renamed(change, free_names(state, anybodys)).rebase(state.dag)
     return not isinstance(rebased, Conflict) and rebased.empty
 
 
-def _is_by_person(state: RunState, proposal: Proposal) -> bool:
-    seat = state.seats.get(proposal.by)
-    return seat is not None and seat.human
+def _decided_since(state: RunState, proposal: Proposal) -> Iterator[set[Subject]]:
+    """Yield the subjects of each change that a person, or the same proposer, has made after a proposal had ended."""
+    for before, version in pairwise(state.versions):
+        other = state.proposals.get(version.proposal or "")
+        if other is None or other.id == proposal.other or other.at < (proposal.decided_at or 0.0):
+            continue
+        seat = state.seats.get(other.by)
+        if other.by == proposal.by or (seat is not None and seat.human):
+            yield _subjects(other.changeset, before.dag)
+
+
+def _subjects(change: Changeset, base: Dag) -> set[Subject]:
+    """Return what a change decides about: edges, results, inputs, and of each node its code or some parameters."""
+    subjects = {("edge", *edge) for edge in change.edges}
+    subjects |= {("result", name, "") for name in change.results}
+    subjects |= {("input", name, "") for name in change.inputs}
+    for name, node in change.nodes.items():
+        old, new = base.nodes.get(name), node.new
+        if old is None or new is None or key_of(old) != key_of(new):
+            subjects.add(("code", name, ""))
+        if old is not None and new is not None:
+            params = (param for param in {*old.data, *new.data} if old.data.get(param) != new.data.get(param))
+            subjects |= {("param", name, param) for param in params}
+    return subjects

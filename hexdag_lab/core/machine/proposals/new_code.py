@@ -55,7 +55,7 @@ def with_present_code(state: RunState, proposal: Proposal) -> Changeset | Confli
         return change
     change = _with_nodes(change, nodes)
     # Its new vote begins on the present version, after which the nodes that have come so far are no longer late.
-    return with_late_nodes(state, change, proposal.base) if change.reloads else change
+    return with_late_nodes(state, change, proposal) if change.reloads else change
 
 
 def _without_renewed_operations(state: RunState, change: Changeset) -> Changeset:
@@ -69,22 +69,37 @@ def _without_renewed_operations(state: RunState, change: Changeset) -> Changeset
 
 def _missed_reloads(state: RunState, proposal: Proposal) -> dict[str, NodeChange]:
     """Return those parts of a change that have outdated code, with the present code."""
-    every_reload = reloads_since(state, 0)
-    if not every_reload:
+    if not reloads_since(state, 0):
         return {}
     missed = reloads_since(state, proposal.base)
-    proposer = state.seats.get(proposal.by)
-    # A person may bring old code back on purpose. An agent or a node only has it because it was sent along long ago.
-    is_person = proposer is not None and proposer.human and not proposal.node
+    unknown = [*_unknown_reloads(state, proposal), *missed]
     nodes = {}
     for name, spec in proposal.changeset.new_specs.items():
         if operation_of(state.operations, spec) is not None:
             continue
         old = proposal.changeset.nodes[name].old
-        new = with_new_code(spec, every_reload if old is None and not is_person else missed)
+        new = with_new_code(spec, unknown if old is None else missed)
         if new is not spec:
             nodes[name] = NodeChange(_reloaded_digest(state, proposal.base, name, old), new)
     return nodes
+
+
+def _unknown_reloads(state: RunState, proposal: Proposal) -> list[Reload]:
+    """Return the reloads up to a proposal's base that still hold, and that its proposer may not know of.
+
+    A node has the code that was sent along with it, and an agent may keep an operation of an older catalog. Any other
+    old code is there on purpose."""
+    proposer = state.seats.get(proposal.by)
+    if not proposal.node and proposer is not None and proposer.human:
+        return []
+    in_force: list[Reload] = []
+    for reload in (reload for version in state.versions[: proposal.base] for reload in version.reloads):
+        undone = [other for other in in_force if (other.old_key, other.new_key) == (reload.new_key, reload.old_key)]
+        if undone:
+            in_force.remove(undone[-1])
+        else:
+            in_force.append(reload)
+    return [reload for reload in in_force if proposal.node or reload.operation]
 
 
 def _reloaded_digest(state: RunState, base: int, name: str, digest: bytes | None) -> bytes | None:
@@ -109,13 +124,14 @@ def _edited_since(state: RunState, change: Changeset) -> dict[str, NodeChange]:
     return nodes
 
 
-def with_late_nodes(state: RunState, change: Changeset, since: int) -> Changeset | Conflict:
-    """Return a reload for the present graph, with the nodes that have come with the old code after a version.
+def with_late_nodes(state: RunState, change: Changeset, proposal: Proposal) -> Changeset | Conflict:
+    """Return a reload for the present graph, with the nodes that have come with the old code during its vote.
 
     Its voters have approved the new code for all nodes of the function, so this needs no new vote."""
     if (conflict := _catalog_conflict(state, change.reloads)) is not None:
         return conflict
-    base = state.versions[since - 1].dag
+    original = state.proposals.get(proposal.edits, proposal)  # an editor could untick only the nodes of the original
+    base = state.versions[min(original.base, proposal.base) - 1].dag
     nodes = {}
     for name, spec in sorted(state.dag.nodes.items()):
         if name in change.nodes or _has_same_code(base.nodes.get(name), spec):

@@ -60,7 +60,7 @@ from .electorate import may_join, may_vote
 from .generated_names import free_names
 from .holding import note_answer
 from .kinds import checked, rules_for
-from .lineage import turn_of
+from .lineage import came_too_late, turn_of
 from .other_results import forged
 from .param_merging import with_merged_params
 from .precedence import winner
@@ -137,6 +137,8 @@ def _with_intent(state: RunState, proposal: Proposal, seat: Seat, turn: AgentTur
     if change.edges and not seat.human:
         change = change.with_intent(reruns_targets=True)
     earlier = state.proposals.get(proposal.in_reply_to)
+    if came_too_late(earlier):
+        change = change.with_intent(interrupts_targets=True)
     answers_message = turn is not None and turn.occasion == "message"
     if change.intent.generated and (answers_message or (earlier and earlier.changeset.intent.is_requested)):
         change = change.with_intent(is_requested=True)
@@ -285,7 +287,27 @@ def _depth(state: RunState, m: ms.Propose) -> int:
     if m.cause == REST and (changes := [p for p in state.proposals.values() if p.call is None]):
         causes.append(max(changes, key=lambda p: p.decided_at or p.at).id)
     causes += [v.proposal for v in state.versions if v.proposal and _added(state.proposals[v.proposal], m.cause)][-1:]
+    other = None if state.seats[m.by].human else _latest_change(state, m.changeset)
+    if other is not None and other.by != m.by and _undoes(m, other):
+        causes.append(other.id)
     return 1 + max(state.proposals[c].depth if c in state.proposals else 0 for c in causes)
+
+
+def _latest_change(state: RunState, change: Changeset) -> Proposal | None:
+    """The applied proposal that last touched one of the existing nodes which a change touches."""
+    edited = {name for name in change.touches if name in state.dag}
+    if not edited:
+        return None
+    applied = (state.proposals[version.proposal] for version in reversed(state.versions) if version.proposal)
+    return next((other for other in applied if edited.intersection(other.changeset.touches)), None)
+
+
+def _undoes(m: ms.Propose, other: Proposal) -> bool:
+    """Whether a change takes back a part of another. Two agents could do that to each other for ever."""
+    ours, theirs = m.changeset, other.changeset
+    nodes = ((ours.nodes[name], theirs.nodes[name]) for name in ours.nodes.keys() & theirs.nodes.keys())
+    edges = ((ours.edges[edge], theirs.edges[edge]) for edge in ours.edges.keys() & theirs.edges.keys())
+    return any(new.after == old.old for new, old in nodes) or any(new.new == old.old for new, old in edges)
 
 
 def _added(proposal: Proposal, node: str) -> bool:
