@@ -18,7 +18,7 @@ from hexdag_lab.serialization.values import encode
 from hexdag_lab.views.screens import _card_pictures
 from hexdag_lab.views.web.api import state_of
 from tests.queues.groups.desks import add, message, open_desk, until_state
-from tests.queues.walking import ME, PATIENCE, lines, refund, request_of
+from tests.queues.walking import ME, PATIENCE, lines, refund, request_of, write
 from tests.tools.desk import Kernel
 
 pytestmark = pytest.mark.filterwarnings("ignore:queue desk has begun")
@@ -267,3 +267,37 @@ def test_an_edit_and_ignore_outlast_a_restart(tmp_path, book):
         call.vote(ME, "approve")
         until_state(desk, "A/1", "done")
     assert audit(f"sqlite:///{tmp_path}/lab.db", "desk").findings == ()
+
+
+def test_a_second_edit_makes_a_yes_lapse_while_the_queue_is_paused(lab, book):
+    desk, _ = asking_desk(lab, book)
+    add(desk, as_dict("A", 2, text="a typo"))
+    desk.pause()
+    approved = request_of(desk, "A/1")
+    approved.vote(ME, "approve")
+    add(desk, as_dict("A", 2, text="do not refund"))
+    desk.resume()
+    (again,) = desk.wait_for_inbox(PATIENCE)
+    assert (again != approved, "do not refund" in str(again), lines(book)) == (True, True, [])
+
+
+@hx.tool(approve=True, idempotent=True)
+def pay_slowly(book):
+    write(book, "tried")
+    raise ConnectionRefusedError
+
+
+def test_a_second_edit_makes_a_yes_lapse_before_a_retry(lab, book):
+    @hx.node(each="mails")
+    def solve(mail, book):
+        hx.context().receive()
+        return pay_slowly(book)
+
+    desk, _ = asking_desk(lab, book, node=solve)
+    add(desk, as_dict("A", 2, text="a typo"))
+    request_of(desk, "A/1").vote(ME, "approve")
+    until_state(desk, "A/1", "failed")
+    add(desk, as_dict("A", 2, text="do not refund"))
+    desk.retry()
+    (again,) = desk.wait_for_inbox(PATIENCE)
+    assert ("do not refund" in str(again), lines(book)) == (True, ["tried"])

@@ -19,6 +19,7 @@ from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.core.proposals.tool_call import NEW_MESSAGE, EditedField, ProposedCall
 from hexdag_lab.core.runs.cases import CaseRecord
+from hexdag_lab.core.runs.run import RunStatus
 
 from .edits import edits_since, has_news
 from .groups import with_messages
@@ -53,7 +54,9 @@ def _offered_keys(step: Step) -> Iterator[str]:
 def _replace_if_outdated(step: Step, old: Proposal, call: ProposedCall, case: CaseRecord) -> None:
     queue = queue_of(step.state)
     seq_before = step.events[0].seq - 1
-    if not has_news(queue, case, seq_before, besides=call.edited_fields):
+    # A further edit of one field is only shown. But nobody looks at an approved call that waits for a paused queue.
+    is_unwatched = old.state in _APPROVED and step.state.status is RunStatus.PAUSED
+    if not has_news(queue, case, seq_before, besides=() if is_unwatched else call.edited_fields):
         return
     edits = [*edits_since(queue, case, seq_before), *islice(_edits_of_waiting(step, case.group), MAX_NAMED_EDITS)]
     call = replace(call, edited_fields=tuple(dict.fromkeys((*call.edited_fields, *edits))))

@@ -21,7 +21,7 @@ from hexdag_lab.core.runs.steps import StepIntent
 
 from .passes import ScopePass
 from .record import StepEntry
-from .replay_rules import UNCHANGED
+from .replay_rules import UNCHANGED, Restart
 from .shown_data import last_shown
 
 
@@ -73,7 +73,9 @@ def _has_news_since(current: ScopePass, tried: StepEntry) -> bool:
     if vote is None or vote.call is None:
         return False
     queue = queue_of(current.state)
-    return has_news(queue, queue.cases[place.item], first.seq, besides=vote.call.edited_fields)
+    # A field that changes at every poll must not stop an automatic repeat. Before a later try, nobody has seen it.
+    is_automatic = current.restart_since(tried) in (Restart.CRASH, Restart.FAILURE)
+    return has_news(queue, queue.cases[place.item], first.seq, besides=vote.call.edited_fields if is_automatic else ())
 
 
 def _why_not_covered(current: ScopePass, decided: StepEntry, shown: StepIntent, intent: StepIntent) -> Lapse | None:
