@@ -18,7 +18,7 @@ from hexdag_lab.core.dag.code.identity.definition_source import without_sources
 from hexdag_lab.core.dag.code.identity.function_code import code_of
 from hexdag_lab.core.dag.code.identity.reading import Reading
 from hexdag_lab.core.dag.formats.spec_data import spec_to_data
-from hexdag_lab.core.dag.kept_code import edits_since, needs_packing
+from hexdag_lab.core.dag.kept_code import edited_classes, edits_since, needs_packing
 from hexdag_lab.core.dag.node import MODELS, NodeSpec, current, live_parts
 from hexdag_lab.core.runs.attempt import content_of
 from hexdag_lab.core.runs.planners import PlannerPast
@@ -50,7 +50,7 @@ def _as_proposed(spec: NodeSpec) -> NodeSpec:
     """On the inline pool, a node of `ctx.dag` has the notebook's live function. It keeps its stored code instead."""
     if spec.fn is None:
         return spec
-    if spec.blob and (not needs_packing(spec) or edits_since(spec)):
+    if spec.blob and (not needs_packing(spec) or edits_since(spec) or edited_classes(spec)):
         return spec.but(fn=None, code=spec.code)
     return current(spec)
 

@@ -202,3 +202,30 @@ def test_an_agents_change_of_a_stage_leaves_a_reloaded_module_out(
         change.wait()
         desk.add({"T2": "Bo"})
         assert desk.wait()["greet"]["T2"] == "Dear Bo: 5 % off"
+
+
+@dataclass
+class Terms:
+    level: int = 1
+
+    def discount(self) -> int:
+        return DISCOUNT * self.level
+
+
+def test_an_object_in_another_parameter_keeps_its_stored_class(lab: hx.Lab, monkeypatch: pytest.MonkeyPatch) -> None:
+    run = finished(lab, hx.NodeSpec("offer", lambda terms, name="Ann": terms.discount(), params={"terms": Terms()}))
+    monkeypatch.setattr(HERE, "DISCOUNT", 95)
+    with pytest.warns(UserWarning, match="without your edit of Terms; .* a new object"):
+        run.set_params("offer", {"name": "Bo"}).wait()
+    assert run.wait()["offer"] == 5
+
+    run.set_params("offer", {"terms": Terms()}).wait()
+    assert run.wait()["offer"] == 95
+
+
+def test_an_object_that_was_changed_in_place_is_a_new_value(lab: hx.Lab) -> None:
+    run = finished(lab, hx.NodeSpec("offer", lambda terms: terms.discount(), params={"terms": Terms()}))
+    terms = run.dag.nodes["offer"].params["terms"]
+    terms.level = 2
+    run.set_params("offer", {"terms": terms}).wait()
+    assert run.wait()["offer"] == 10

@@ -12,7 +12,7 @@ from typing import Any
 
 from hexdag_lab.core.base.errors import DagError
 
-from .code.identity.function_code import code_of
+from .code.identity.function_code import class_digest, code_of
 from .code.signature.params import objects_in
 from .code.source.text_nodes import is_text
 from .code_change import same_node
@@ -38,6 +38,12 @@ def edits_since(stored: NodeSpec) -> list[str]:
     if live.code.looks_up:  # its digest also changes with the parameters
         return names
     return names or [code.name]
+
+
+def edited_classes(stored: NodeSpec) -> list[str]:
+    """Return the names of the classes in a node's parameters that differ in this process from the stored ones."""
+    objects = (value for value in objects_in(stored.data) if value.cls is not None)
+    return sorted({value.name for value in objects if class_digest(value.cls).hex() != value.code})
 
 
 def _function_now(spec: NodeSpec) -> Any:

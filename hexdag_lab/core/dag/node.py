@@ -29,7 +29,7 @@ from .code.identity.function_code import Code, Param, Shape, code_of
 from .code.identity.reading import Reading
 from .code.signature.callback import Callback
 from .code.signature.models import Model
-from .code.signature.params import params_of
+from .code.signature.params import params_of, with_stored_classes
 from .code.source.definitions import NodeSource
 from .followers import followers, result_of
 from .options import (
@@ -319,6 +319,12 @@ class NodeSpec:
             changes = {"blob": None, **changes}
         if "params" in changes:
             changes["_data"] = None
+            if (
+                self.blob
+                and changes.keys().isdisjoint({"fn", "code", "blob"})
+                and isinstance(changes["params"], Mapping)
+            ):
+                changes["params"] = with_stored_classes(changes["params"], self.params, self.data)
         if "params" in changes or "code" in changes:  # nodes of the first scheme were stored without an order
             changes = {"order": None, **changes}
         changes = {"_digest": None, "_placed": None, **changes}

@@ -32,7 +32,7 @@ from hexdag_lab.core.dag.code.source.definitions import NodeSource
 from hexdag_lab.core.dag.code.source.text_nodes import is_text
 from hexdag_lab.core.dag.code_change import renewed, same_node
 from hexdag_lab.core.dag.dag import Dag
-from hexdag_lab.core.dag.kept_code import edits_since, needs_packing, newly_named_globals
+from hexdag_lab.core.dag.kept_code import edited_classes, edits_since, needs_packing, newly_named_globals
 from hexdag_lab.core.dag.node import NodeSpec, all_current, current, live_parts
 from hexdag_lab.core.machine.execution.pruning import PRUNED
 from hexdag_lab.core.machine.queues.listing import is_listing
@@ -262,14 +262,17 @@ class Shipping:
             if is_first:
                 edits_by_code[spec.blob] = edits_since(spec)
             edits = edits_by_code[spec.blob]
-            if not edits and needs_packing(spec):
+            classes = edited_classes(spec)
+            if not edits and not classes and needs_packing(spec):
                 continue
             if edits and (missing := newly_named_globals(spec)):
                 text = f"{name}: its new parameters use {', '.join(missing)}, which its stored code lacks"
                 fix = f"reload({spec.code.name}) first, which also proposes your edit of {', '.join(edits)}"
                 raise error_with_fix(SchemaError, text, rule="unstored-global", fix=fix)
             if edits and is_first:
-                self._warn_of_edits(spec, edits)
+                self._warn_of_edits(spec, edits, f"reload({spec.code.name}) on the run or queue proposes that edit")
+            if classes:
+                self._warn_of_edits(spec, classes, "to propose that edit, set the parameter to a new object")
             kept[name] = self.with_classes(spec)
         return kept
 
@@ -281,9 +284,8 @@ class Shipping:
             return False
         return True
 
-    def _warn_of_edits(self, spec: NodeSpec, edits: list[str]) -> None:
+    def _warn_of_edits(self, spec: NodeSpec, edits: list[str], fix: str) -> None:
         text = f"this change keeps the stored code of {spec.name}, without your edit of {', '.join(edits)}"
-        fix = f"reload({spec.code.name}) on the run or queue proposes that edit"
         # An agent's thread has no line of the user's code to name.
         warnings.warn_explicit(f"{text}; {fix}", UserWarning, f"a change of {spec.name}", 0, registry=self._warned)
 

@@ -65,6 +65,20 @@ def params_of(node: str, params: Any) -> tuple[FrozenDict[Any], FrozenDict[Any]]
     return frozen_data, FrozenDict(given)
 
 
+def with_stored_classes(
+    params: Mapping[str, Any], old: Mapping[str, Any], old_data: Mapping[str, Any]
+) -> dict[str, Any]:
+    """Return a stored node's new parameters, in which each object that was left alone keeps its class as it is stored.
+
+    Written again, such an object would get its class as it is now, with any draft that its methods read."""
+    kept = {}
+    for name, value in params.items():
+        is_old_object = name in old and value is old[name] and any(objects_in(old_data[name]))
+        if is_old_object and repr(as_data(value)[0]) == repr(old_data[name]):  # it may have been changed in place
+            kept[name] = old_data[name]
+    return {**params, **kept}
+
+
 def _converted(value: Any, copy: Callable[[Any], Any]) -> Any:
     """Return a value that is not of a builtin type as `Typed` or plain data. Raises `SchemaError` if it is neither.
 
