@@ -23,6 +23,7 @@ _LONG_TOTAL = re.compile(rf"({TOTAL.pattern})\W*(\d.*|\(.*|amount|due|all|eur|us
 _NUMBER = re.compile(r"[-+]?[$€£]? ?\d[\d.,' ]*[$€£]?")
 _AMOUNT_NAME = re.compile(r"amount|price|total|sum|cost|value|fee|tax|refund|betrag|preis|qty|quantity", re.IGNORECASE)
 _SPLIT_AMOUNT = re.compile(r"\D{0,2}\d{1,3},\d\d|\D{0,2}\d{1,3},\d{3}(\.\d+)?")
+_SWAPPED_KINDS = (("text", "number"), ("number", "text"))
 _OR_EXACT_ROWS = "If the row is right as it stands, pass --exact-rows"
 
 
@@ -105,11 +106,20 @@ def _check_shifts(header: list[str], rows: list[TableRow], key: Sequence[str]) -
     for row in wide:
         kinds = _kinds(header, row, key)
         # A shift ends in an empty cell only if the row's last value is empty, and no other row has such a gap.
-        if open_ended <= {row.place} and not _looks_split(header, row, is_unusual=kinds not in usual_kinds):
+        looks_split = _looks_split(header, row, is_unusual=kinds not in usual_kinds) or _is_misplaced(
+            kinds, usual_kinds
+        )
+        if open_ended <= {row.place} and not looks_split:
             continue
         may_be_split = any(left == right and left in ("number", "text") for left, right in pairwise(kinds))
         if len(row.cells) > usual and (may_be_split or kinds not in usual_kinds):
             raise _surplus_cells(header, row)
+
+
+def _is_misplaced(kinds: tuple[str, ...], usual_kinds: set[tuple[str, ...]]) -> bool:
+    """Whether a row has a text where all other rows have numbers, or a number where they all have texts."""
+    columns = (set(column) for column in zip(*usual_kinds, strict=True))
+    return any((kind, *column) in _SWAPPED_KINDS for kind, column in zip(kinds, columns, strict=False))
 
 
 def _named_width(header: list[str]) -> int:

@@ -45,7 +45,7 @@ from hexdag_lab.core.machine.execution.lost_results import lost
 from hexdag_lab.core.machine.execution.run_control import is_idle_queue
 from hexdag_lab.core.machine.explain.diffs import version_code
 from hexdag_lab.core.machine.explain.dry_runs import status_text
-from hexdag_lab.core.machine.explain.forks import left_behind
+from hexdag_lab.core.machine.explain.forks import forgotten_rejections, left_behind
 from hexdag_lab.core.machine.explain.pass_cost import versions_cost
 from hexdag_lab.core.machine.explain.story import OrderedEvent, chronicle, story
 from hexdag_lab.core.machine.explain.work import version_at_end
@@ -1326,6 +1326,8 @@ class Run:
             state = state_after(state, self._connection.shipping.changeset(changeset))
         fork = Run(self._connection, runs.fork(self._connection, state, run_id))
         if version is None and (text := left_behind(state, fork.id)):
+            warn_user(text, UserWarning)
+        if text := forgotten_rejections(state, fork.id):
             warn_user(text, UserWarning)
         return fork
 

@@ -218,13 +218,15 @@ def test_e12_a_merge_that_differs_from_what_was_voted_on_is_voted_on_again() -> 
     lab = Diary("load > fit")
     lab.start()
     base = lab.change()
-    lab.propose("p1", base.add_node(spec("a")).add_node(spec("b")))
-    lab.propose("p2", base.add_node(spec("b")).add_node(spec("c")), by="bob")
-    for id_, voters in (("p1", ("bob", "cy")), ("p2", ("ada", "cy"))):
-        for voter in voters:
-            lab.vote(id_, voter)
+    fit = base.target.nodes["fit"]
+    lab.propose("p1", base.replace_node("fit", fit.but(params={"depth": 2})))
+    lab.propose("p2", base.replace_node("fit", fit.but(params={"rate": 3})), by="bob")
+    lab.vote("p2", "ada")
+    for voter in ("bob", "cy"):
+        lab.vote("p1", voter)
     merged = lab.state.proposals["p2"]
-    assert (merged.state, merged.ballots, merged.changeset.added) == ("OPEN", (), ("c",))
+    assert (merged.state, merged.ballots) == ("OPEN", ())
+    assert merged.changeset.new_specs["fit"].params == {"depth": 2, "rate": 3}
 
 
 @pytest.mark.slow

@@ -76,3 +76,17 @@ def test_a_fork_names_the_holds_and_proposals_that_it_leaves_behind(lab: hx.Lab)
     with warnings.catch_warnings():
         warnings.simplefilter("error")
         assert run.fork().wait(30)["report"] == [1, "short", "logs"]
+
+
+@hx.tool(approve=True)
+def refund(amount: int) -> str:
+    return "paid"
+
+
+def test_a_fork_says_that_it_does_not_know_of_a_persons_no(lab: hx.Lab) -> None:
+    run = lab.start(hx.Dag.of(hx.NodeSpec("solve", lambda: str(refund(900)))))
+    [call] = run.wait_for_inbox(30)
+    call.vote("dana", "reject", "fraud")
+    run.wait(30)
+    with pytest.warns(UserWarning, match="a person has rejected a call of refund in solve"):
+        run.fork()

@@ -141,10 +141,8 @@ def test_a_run_takes_no_second_one_with_the_same_name(lab: hx.Lab, flow: SimpleN
     run.propose(asia(run, flow.load))
     if second is None:
         second = run.propose(other)
-    elif second.state == "OPEN":
-        second.vote("dana", "approve")
-    assert second.state == "REJECTED"
-    assert "already has a subgraph 'asia'" in second.why
+    assert second.state == ("CONFLICTED" if at_once else "REJECTED")
+    assert ("another subgraph has got that name" if at_once else "already has a subgraph 'asia'") in second.why
 
 
 def test_each_version_knows_its_subgraphs_through_removals_reverts_and_forks(

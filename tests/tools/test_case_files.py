@@ -74,6 +74,8 @@ def test_a_stray_separator_and_a_missing_last_cell_pass(read, rows, second, sepa
         (CITIES + "A2,1,249.50,\n", {"name": "1", "city": "249.50"}),
         (CITIES + "A2,Bob,Rome,\nA3,Cy,\n", {"name": "Bob", "city": "Rome"}),
         (CITIES + "A2,Bob,Rome,Italy\n", {"name": "Bob", "city": "Rome", "column 4": "Italy"}),
+        ("id,name,amount\nA1,Ann,30\nA2,Smith,Cy,\n", {"name": "Smith", "amount": "Cy"}),
+        ("id,amount,note\nA1,30,late\nA2,1249,50,\n", {"amount": "1249", "note": "50"}),
         (CITIES + "A2,12.", {"name": "12.", "city": ""}),
         (CITIES + "A2,2027-01-1", {"name": "2027-01-1", "city": ""}),
         (CITIES + "A2,", {"name": "", "city": ""}),

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.machine.proposals.lineage import is_refused_by_person
 from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import ProposalState
 
 MAX_NAMED = 5  #: proposals, and holds
 
@@ -25,3 +27,14 @@ def left_behind(state: RunState, fork: str) -> str:
         return ""
     text = f"the fork {fork} leaves behind {', and '.join(parts)}, so its nodes do not wait for them"
     return f"{text}; to have their work in a fork, fork {state.run} once they have ended"
+
+
+def forgotten_rejections(state: RunState, fork: str) -> str:
+    """Return a warning about the calls that a person has rejected, which a fork does not know of; empty if none."""
+    rejected = (proposal for proposal in state.proposals.values() if proposal.state is ProposalState.REJECTED)
+    calls = (proposal.call for proposal in rejected if is_refused_by_person(proposal))
+    names = sorted({f"{call.name} in {call.node}" for call in calls if call is not None})
+    if not names:
+        return ""
+    text = f"the fork {fork} does not know that a person has rejected a call of {listed(names, most=MAX_NAMED)}"
+    return f"{text}; if it makes that call again, its own approve= and tool_policy decide"

@@ -100,7 +100,9 @@ class ToolVote(WrappingPolicy):
         self, cast: Ballots, absent: list[str], electorate: Electorate, now: float
     ) -> tuple[str, ...]:
         """Those whom the policy waits for besides its agents. An abstention must not let just anybody decide."""
-        if not electorate.keeps_people:
+        agents = (seat.id for seat in electorate.seats if not seat.human)
+        has_gap = any(name in absent or (name in cast and cast[name].choice is Choice.ABSTAIN) for name in agents)
+        if not electorate.keeps_people or not (has_gap or electorate.needs_person):
             return ()
         people = replace(electorate, seats=tuple(seat for seat in electorate.seats if seat.human))
         names = {seat.id for seat in people.seats}

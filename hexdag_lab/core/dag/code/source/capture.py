@@ -600,7 +600,7 @@ class _StatementCapture(Capture):
         defined = {id(self._values.get(part.place)) for part in definitions}
         for part in definitions:
             value = self._values.get(part.place)
-            if not part.lacks or not self._travels_by_value(value):
+            if not self._travels_by_value(value):
                 continue
             if part.lacks.startswith(MODEL_CLIENT):  # those of a real client are no part of the code
                 yield from held_values(part.name, value, self)
