@@ -203,6 +203,7 @@ bench: install ## the published figures
 	$(BIN)/python -m tests.benchmarks.scores
 	$(BIN)/python -m tests.benchmarks.time_verdicts
 	$(BIN)/python -m tests.benchmarks.proposals
+	$(BIN)/python -m tests.benchmarks.many_agents
 	$(BIN)/python -m tests.benchmarks.slow_blobs
 	$(BIN)/python -m tests.benchmarks.votes
 	$(BIN)/python -m tests.benchmarks.earned_trust

@@ -47,7 +47,7 @@ def inspecting(names: list[str]) -> dict[str, Any]:
 
 @pytest.fixture
 def watch(serve: Serve, tmp_path: Any) -> Any:
-    """`watch(count, script)`: so many probes end during the model's first call. Returns the run and later prompts."""
+    """`watch(count, script)`: `count` probes end during the model's first call. Returns the run and later prompts."""
     with hx.Lab(pool="inline", store="memory://", catalog=hx.Catalog(inspect), policy=hx.Majority()) as lab:
         lab.add_agent(hx.Agent("critic", vote=lambda context: True))
 

@@ -1,4 +1,4 @@
-"""After a reload, the old code does not come back: not from the catalog, nor with nodes that were on their way."""
+"""After a reload, the old code does not come back: not from the catalog, nor with nodes proposed meanwhile."""
 
 from __future__ import annotations
 

@@ -6,7 +6,7 @@ from .errors import Refused
 from .field_types import checked_as
 from .safe_text import clean, safe
 
-MAX_GIVEN_TITLE = 120  #: characters; the heading of a card has room for so many
+MAX_GIVEN_TITLE = 120  #: characters; the heading of a card has room for no more
 
 
 def as_title(text: object) -> str:

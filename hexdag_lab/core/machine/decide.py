@@ -51,7 +51,7 @@ from .trials import trials
 
 def decide(state: RunState, message: ms.Message) -> tuple[list[ev.AnyEvent], list[ef.Effect]]:
     """The events that record a message, and the effects that it asks of the world."""
-    step = _decided(state, message)
+    step = _decided(Step(state, message.at), message)
     return step.events, step.effects
 
 
@@ -63,19 +63,13 @@ def apply(
     takes: TakesParams = without_catalog,
 ) -> tuple[RunState, list[ev.AnyEvent], list[ef.Effect]]:
     """Like `decide`, but also returns the state after the events. `least` is the earliest time they may have."""
-    step = _decided(state, message, least, sign, takes)
+    step = _decided(Step(state, message.at, least, sign, takes), message)
     return step.state, step.events, step.effects
 
 
-def _decided(
-    state: RunState,
-    message: ms.Message,
-    least: float = 0.0,
-    sign: Sign = unsigned,
-    takes: TakesParams = without_catalog,
-) -> Step:
+def _decided(step: Step, message: ms.Message) -> Step:
     """Handles one message and all that follows from it. Returns the `Step` with the events and effects."""
-    step = Step(state, message.at, least, sign, takes)
+    state = step.state
     if state.study is not None:
         study.decide(step, message)
         if step.state.ledger.open:

@@ -453,7 +453,7 @@ class HoldEnded(_OfHold):
 
 @record
 class HoldsPaused(Event):
-    """An agent waits until fewer agents are being called, so the time of its holds stands still."""
+    """An agent waits until fewer agents are being called, so the timers of its holds are paused."""
 
     agent: str
 

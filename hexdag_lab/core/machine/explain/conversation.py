@@ -94,7 +94,8 @@ def rivals(state: RunState, proposal: Proposal, most: int | None = None) -> tupl
 
 def _contested(proposal: Proposal, other: Proposal) -> tuple[str, ...]:
     """The nodes that both proposals name, without those that both add alike, which run once."""
-    ours, theirs = added_entries(proposal.changeset), added_entries(other.changeset)
+    ours = added_entries(proposal.changeset)
+    theirs = added_entries(other.changeset)
     shared = {name for name in ours.keys() & theirs.keys() if ours[name].digest == theirs[name].digest}
     return tuple(sorted((_nodes_of(proposal) & _nodes_of(other)) - shared))
 

@@ -52,7 +52,7 @@ def _has_come(state: RunState, proposal: Proposal) -> bool:
     subjects = _subjects(change, state.versions[proposal.base - 1].dag)
     if subjects and not change.intent.generated and any(subjects <= other for other in _decided_since(state, proposal)):
         return True
-    # Any twin in the graph will do, whoever has added it.
+    # Any twin in the graph will do, no matter who added it.
     anybodys = replace(proposal, by="", changeset=change.with_intent(is_requested=False))
     rebased = renamed(change, free_names(state, anybodys)).rebase(state.dag)
     return not isinstance(rebased, Conflict) and rebased.empty
@@ -75,7 +75,8 @@ def _subjects(change: Changeset, base: Dag) -> set[Subject]:
     subjects |= {("result", name, "") for name in change.results}
     subjects |= {("input", name, "") for name in change.inputs}
     for name, node in change.nodes.items():
-        old, new = base.nodes.get(name), node.new
+        old = base.nodes.get(name)
+        new = node.new
         if old is None or new is None or key_of(old) != key_of(new):
             subjects.add(("code", name, ""))
         if old is not None and new is not None:

@@ -304,7 +304,8 @@ def _latest_change(state: RunState, change: Changeset) -> Proposal | None:
 
 def _undoes(m: ms.Propose, other: Proposal) -> bool:
     """Whether a change takes back a part of another. Two agents could do that to each other for ever."""
-    ours, theirs = m.changeset, other.changeset
+    ours = m.changeset
+    theirs = other.changeset
     nodes = ((ours.nodes[name], theirs.nodes[name]) for name in ours.nodes.keys() & theirs.nodes.keys())
     edges = ((ours.edges[edge], theirs.edges[edge]) for edge in ours.edges.keys() & theirs.edges.keys())
     return any(new.after == old.old for new, old in nodes) or any(new.new == old.old for new, old in edges)

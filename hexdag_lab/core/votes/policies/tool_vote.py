@@ -99,7 +99,7 @@ class ToolVote(WrappingPolicy):
     def _people_still_needed(
         self, cast: Ballots, absent: list[str], electorate: Electorate, now: float
     ) -> tuple[str, ...]:
-        """Those whom the policy waits for besides its agents. An abstention must not let just anybody decide."""
+        """The people that the policy still waits for. An abstention must not let just anybody decide."""
         agents = (seat.id for seat in electorate.seats if not seat.human)
         has_gap = any(name in absent or (name in cast and cast[name].choice is Choice.ABSTAIN) for name in agents)
         if not electorate.keeps_people or not (has_gap or electorate.needs_person):
