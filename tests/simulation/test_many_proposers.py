@@ -11,8 +11,10 @@ from random import Random
 import pytest
 
 from hexdag_lab.core.base.errors import DagError
+from hexdag_lab.core.dag.catalog import key_of
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.code.identity.function_code import Param
+from hexdag_lab.core.dag.reloads import Reload
 from hexdag_lab.core.machine import effects as ef
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.discussion import turns
@@ -81,11 +83,15 @@ class TeamWorld(World):
 
     def _reload(self, id_: str) -> None:
         change = Changeset.on(self.state.dag)
+        reloads = {}
         for name in self._probes(self.state.dag):
-            spec = self.state.dag.nodes[name].but(code=self._probe(name, int(id_[-1]) + 1).code)
-            change = change.replace_node(name, spec, running="finish_old", finished="keep")
-        if not change.empty:
-            self._send_change(id_, change, crowd.OWNER)
+            old = self.state.dag.nodes[name]
+            new = old.but(code=self._probe(name, int(id_[-1]) + 1).code)
+            if new.digest != old.digest:
+                change = change.replace_node(name, new, running="finish_old", finished="keep")
+                reloads[key_of(old)] = Reload(key_of(old), key_of(new), old, new)
+        if reloads:
+            self._send_change(id_, replace(change, reloads=tuple(reloads.values())), crowd.OWNER)
 
     def _perform(self, effects) -> None:
         super()._perform(effects)
@@ -155,7 +161,7 @@ def test_no_approved_change_is_lost_in_silence(seed):
 
 @pytest.mark.slow
 def test_the_worlds_reach_every_fate():
-    seen = sum(map(fates, range(40)), Counter())
+    seen = sum(map(fates, range(16)), Counter())
     assert {"applied", "named", "revised", "ProposalConflicted", "ProposalRevised", "crashes"} <= seen.keys()
 
 

@@ -90,8 +90,7 @@ def what_was_seen_to_follow_is_what_the_tables_say() -> None:
         assert allowed - seen <= UNSEEN[field], field
 
 
-#: drafts are the business of others, and an open proposal is looked at when it is decided; the rest takes a rare
-#: coincidence, and has a test in tests/core/machine
+#: drafts are the business of others; the rest takes a rare coincidence, and has a test in tests/core/machine
 UNSEEN: dict[str, set[tuple[str, str]]] = {
     "nodes": {
         ("BLOCKED", "SKIPPED"), ("SUSPENDED", "SKIPPED"), ("SKIPPED", "BLOCKED"), ("SKIPPED", "READY"),
@@ -100,7 +99,7 @@ UNSEEN: dict[str, set[tuple[str, str]]] = {
         *((old, "BLOCKED") for old in ("RUNNING", "SUSPENDED", "SUCCEEDED", "FAILED")),
     },
     "proposals": {
-        ("DRAFT", "CHECKING"), ("DRAFT", "WITHDRAWN"), ("OPEN", "CONFLICTED"),
+        ("DRAFT", "CHECKING"), ("DRAFT", "WITHDRAWN"), ("APPROVED", "CONFLICTED"),
     },
     "runs": set(),
 }  # fmt: skip

@@ -31,8 +31,9 @@ NO_INTENT = Intent()
 
 def checked_intent(value: object) -> Intent:
     """Return a decoded intent, which may come from an agent. Raises `SchemaError` if it is none."""
-    if isinstance(value, Intent) and isinstance(value.generated, FrozenDict):
-        names = value.generated.values()
-        if all(type(name) is str for name in names) and len(set(names)) == len(value.generated):
-            return value
-    raise SchemaError("the intent of a change is not valid; leave it out")
+    error = SchemaError("the intent of a change is not valid; leave it out")
+    if not isinstance(value, Intent) or not isinstance(value.generated, FrozenDict):
+        raise error
+    if not all(type(name) is str for name in value.generated.values()):
+        raise error
+    return value

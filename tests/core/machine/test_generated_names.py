@@ -200,3 +200,14 @@ def test_a_renewed_proposal_gets_free_names():
     lab.approve("p2")
     lab.send(ms.CastBallot(lab.now, "p1r", "dana", Choice.APPROVE, renews="p1"))
     assert services(lab) == {"diagnose_1": 20, "diagnose_2": 10}
+
+
+def test_two_equal_nodes_of_one_change_stay_two_if_the_graph_has_one_of_them():
+    lab = Team(GRAPH)
+    twice = finding(finding(lab.change(), 10), 10, number=2)
+    lab.propose("p1", finding(lab.change(), 10), "east")
+    lab.approve("p1")
+    lab.propose("p2", twice, "west")
+    lab.approve("p2")
+    assert services(lab) == {"diagnose_1": 10, "diagnose_2": 10}
+    lab.crash()

@@ -40,10 +40,11 @@ class _Namer:
         self._proposal = proposal
         self._proposed = [added_entries(other.changeset) for other in _companions(state, proposal, turn)]
         self._added = added_entries(change)
-        self._generated = set(change.intent.generated.values())
+        generated = set(change.intent.generated.values())  # with twins that were in the graph when it was proposed
+        self._generated = generated.intersection(self._added)
         self._names: dict[str, str] = {}
         # Two nodes of one change stay two, and so does a new node beside an old one that the change refers to.
-        self._own_names = {*change.touches, *(up for up, _ in change.edges)} - self._generated
+        self._own_names = {*generated, *change.touches, *(up for up, _ in change.edges)} - self._generated
 
     def choose_names(self) -> dict[str, str]:
         for name in filter(self._generated.__contains__, self._added):
