@@ -18,6 +18,7 @@ from hexdag_lab.ports import Store
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.journal.journal import Journal, values_of
 from hexdag_lab.runtime.journal.run_list import deletions, listed_runs, no_such_run
+from hexdag_lab.runtime.process_ids import same_process
 
 GOING_ON = ("RUNNING", "PAUSED")
 MAX_EARLIER_RUNS = 50  #: whose actions are read at each start
@@ -84,6 +85,15 @@ async def run_ids(store: Store, *, studies: bool = False) -> list[str]:
     return [id_ for id_ in await listed_runs(store) if studies or not is_study(id_)]
 
 
+def _is_led_by(holder: str | None, summary: Mapping[str, Any]) -> bool:
+    if holder is None:
+        return False
+    writer: str = summary.get("leader", holder)
+    if summary["status"] in GOING_ON:
+        return writer == holder
+    return same_process(writer, holder)  # to attach a resting run writes nothing, so it keeps an earlier lead's name
+
+
 async def run_rows(store: Store, here: set[str] | None, *, studies: bool = False) -> list[RunRow]:
     """All runs, the latest last. `here`: the active runs of this process; None if it does not lead. `studies`: include
     the unlisted runs of studies."""
@@ -94,7 +104,7 @@ async def run_rows(store: Store, here: set[str] | None, *, studies: bool = False
     for id_, found in zip(ids, summaries, strict=True):
         if found is not None:
             s = json.loads(found.data)
-            led = id_ in here if here is not None else holder is not None and s.get("leader", holder) == holder
+            led = id_ in here if here is not None else _is_led_by(holder, s)
             what = (s["status"], s["version"], s["done"], s["nodes"], s["open"], s["by"], s["started"])
             kind = _DryRunRow if s.get("dry_run") else RunRow
             row = kind(id_, *what, led=led)

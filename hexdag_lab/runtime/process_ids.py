@@ -24,6 +24,11 @@ def owner_id() -> str:
     return f"{socket.gethostname()}:{pid}:{_start_of(pid) or 0}:{_space()}"
 
 
+def same_process(owner: str, other: str) -> bool:
+    """Whether two owners are one process, whatever their labels."""
+    return owner.split(":")[:4] == other.split(":")[:4]
+
+
 def process_gone(owner: str) -> bool:
     """Whether an owner was a process of this host that has ended; False if that is unknown."""
     host, pid, started, space, *_ = (*owner.split(":"), "", "", "", "")
