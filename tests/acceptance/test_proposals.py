@@ -131,24 +131,25 @@ def test_e06_a_new_root_starts_and_a_new_upstream_never_reopens_the_past(running
 
 @pytest.mark.slow
 def test_e07_when_the_base_moves_an_approval_is_retained_replaced_or_cleared(lab: hx.Lab, running: hx.Run) -> None:
+    pair = hx.NodeSpec("pair", lambda a, b: a + b, params={"a": 1, "b": 1})
+    running.propose(change(running).add_node(pair.after("held")))
     by, base = critic(lab), change(running)
     retain = running.propose(base.add_node(report.after("fit")), by=by)
-    half = base.add_node(hx.NodeSpec("half", lambda: 1))
-    replace = running.propose(half.add_node(hx.NodeSpec("other", lambda: 2)), by=by)
+    replace = running.propose(base.replace_node("pair", pair.but(params={"a": 2, "b": 1})), by=by)
     clear = running.propose(base.add_node(hx.NodeSpec("same", lambda: 3)), by=by)
-    running.propose(half)
-    running.propose(change(running).add_node(hx.NodeSpec("same", lambda: 3)))
     shown = replace.effect_digest
-    for p in (retain, clear, replace):
+    running.propose(base.replace_node("pair", pair.but(params={"a": 1, "b": 2})))
+    running.propose(change(running).add_node(hx.NodeSpec("same", lambda: 3)))
+    for p in (retain, clear):
         p.vote("dana", "approve")
-    assert (retain.state, retain.version) == ("APPLIED", 4), "the same change: retained"
+    assert (retain.state, retain.version) == ("APPLIED", 5), "the same change: retained"
     assert (clear.state, clear.why) == ("SUPERSEDED", "already applied")
     assert (replace.state, replace.tally.ballots) == ("OPEN", ()), "another change: voted on anew"
     with pytest.raises(hx.Refused) as stale:
         replace.vote("dana", "approve", seen=shown)
     assert stale.value.rule == "moved-on"
     replace.vote("dana", "approve", seen=replace.effect_digest)
-    assert replace.state == "APPLIED"
+    assert (replace.state, running.dag.nodes["pair"].params) == ("APPLIED", {"a": 2, "b": 2})
 
 
 def test_e07_who_approves_what_was_replaced_is_told_what_took_its_place(lab: hx.Lab, running: hx.Run) -> None:
