@@ -64,6 +64,7 @@ from .agents.prompt_context import (
     proposal_text,
     tool_call_text,
     unread_text,
+    with_shared_dependents,
 )
 from .agents.proposals_text import latest, open_changes_text, own_proposals_text
 from .agents.recordings import MOVED_ON, REVISION, NotRecorded
@@ -619,7 +620,7 @@ class Proposes(Watcher):
             events = events[-1:]
         last = events[-1]
         nodes = [each.stage if isinstance(each, CaseEnded) else each.node for each in events]
-        focus = tuple(dict.fromkeys(filter(None, nodes)))
+        focus = with_shared_dependents(context.run.state.dag, filter(None, nodes))
         line = "What has just happened: " + "\n".join(framed(sentence(each), "the lab") for each in events)
         occasion = _Occasion(PROPOSE, str(nodes[-1] or last.kind), context.agent, sentence(last), line, focus)
         change = await _drafted(self.mind, context, occasion, self.edits)

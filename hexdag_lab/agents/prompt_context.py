@@ -161,6 +161,14 @@ def nearest(state: RunState, focus: Iterable[str], depth: int | None) -> list[st
     return list(islice(_around(state.dag, near or (_first(state) if depth is None else ()), depth), MAX_SOURCES))
 
 
+def with_shared_dependents(dag: Dag, nodes: Iterable[str]) -> tuple[str, ...]:
+    """Some nodes, with those that several of them feed in second place, so that a long list cannot push them out."""
+    names = list(dict.fromkeys(nodes))
+    dependents = Counter(down for name in names if name in dag for down in dag.dependents(name))
+    shared = sorted(name for name, count in dependents.items() if count > 1)
+    return tuple(dict.fromkeys([*names[:1], *shared, *names[1:]]))
+
+
 class _Lines:
     """Lines up to a limit of tokens, with room for a last line on what was left out."""
 

@@ -83,6 +83,13 @@ def test_one_call_gets_them_all_and_its_proposal_answers_all_their_holds(watch: 
 
 
 @pytest.mark.slow
+def test_many_results_do_not_push_the_node_that_they_feed_out_of_the_prompt(watch: Any) -> None:
+    _, (prompt,) = watch(8, lambda prompt: NOTHING, context_tokens=400)
+    assert "more nodes" in prompt
+    assert "\n- report [" in prompt
+
+
+@pytest.mark.slow
 def test_an_answer_that_fills_the_form_is_followed_by_another_call(watch: Any) -> None:
     def script(prompt: str) -> Any:
         return inspecting([name for name in happened(prompt) if f"subject='{name}'" not in prompt][:6])
