@@ -343,6 +343,7 @@ def messages(lab, run, proposal):
         ms.VoterAbsent(now, proposal, "other", "why"),
         ms.AnswererAbsent(now, question, "other", "why"),
         ms.HooksReturned(now, "other", 1),
+        ms.AgentQueued(now, "other", True),
         ms.Called(now, "other", CALL),
         ms.Reviewed(now, proposal, "other", "approve", "why"),
         ms.ChargeExperimenter(now, "other", 1.0),

@@ -172,7 +172,7 @@ def test_both_proposers_hear_of_a_conflict(lab: hx.Lab, running: hx.Run) -> None
     until(lambda: len(heard) == 2)
     assert sorted(name for name, _ in heard) == ["one", "two"]
     assert {conflict.kind for _, conflict in heard} == {"both-added"}
-    assert (q.conflict.ours, q.conflict.theirs, q.other) == ("adds it", "it was added", p.id)
+    assert (q.conflict.ours, q.conflict.theirs, q.other) == ("adds it", "another node has got that name", p.id)
 
 
 def test_caps_are_frozen_in_the_seat_and_wrong_ones_are_told(lab: hx.Lab, slow_dag: hx.Dag) -> None:
