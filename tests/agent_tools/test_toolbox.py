@@ -123,7 +123,9 @@ def test_of_two_that_mend_the_same_node_the_slower_one_is_told_so(lab, scout):
     assert reviewer.vote(first["proposal"], "approve", "short", waiting[first["proposal"]]["seen"])["accepted"]
     assert first["proposal"] in str(reviewer.inbox())  # a person decides on code, whoever else says yes
     approved(lab, first)
-    assert "does not fit version 2 any more: both-changed on fit" in codex.outcome(second["proposal"], 30)["text"]
+    told = codex.outcome(second["proposal"], 30)["text"]
+    assert "changes fit, but meanwhile scout has changed it (run-1/p1, v2)" in told
+    assert "codex has to propose it again on v2" in told
 
 
 def test_it_is_not_done_before_its_nodes_are_whoever_reads_the_journal(lab, scout):
