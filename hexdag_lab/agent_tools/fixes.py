@@ -24,6 +24,7 @@ FIXES = {
     "item-not-run": "`rerun` without items= runs all items of the node",
     "queue": f"a queue handles each case once, but an orchestrator can `retry` failed ones; otherwise {_OWNER}",
     "unknown-case": "`node` lists the failed cases of a stage",
+    "replaced": "`inbox` lists the request that replaces it; read its messages, and vote there",
     "tool-call": "`vote` on it while it is open; afterwards, `rerun` with its node= lets the node ask again",
     "applied": "`rerun` with node= runs a finished node again",
     "pruned-result": "`revert` to its version computes it again",

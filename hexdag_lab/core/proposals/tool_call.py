@@ -129,7 +129,7 @@ def replaced_call(proposal: str, latest: str, edits: str = "") -> AlreadyDecided
     if edits:
         text = f"{text}: {edits}"
         fix = f"{fix}. If such a field changes by itself, as a signed link does, name it in lab.queue(…, ignore=[…])"
-    return AlreadyDecided(text, rule=REPLACED, fix=fix)
+    return AlreadyDecided(text, rule="replaced", fix=fix)
 
 
 def unread_call(proposal: str, voter: str) -> Refused:
