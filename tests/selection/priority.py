@@ -43,6 +43,7 @@ ALSO_TESTED_IN = {
     "hexdag_lab/views/": ("tests/browser",),
     "hexdag_lab/judge/views/": ("tests/browser", "tests/views"),
     "hexdag_lab/judge/cli/": ("tests/cli", "tests/demo"),
+    "hexdag_lab/worker/maps/": ("tests/maps",),
     "hexdag_lab/worker/queues/": ("tests/queues",),
     "hexdag_lab/worker/steps/": ("tests/tools",),
 }

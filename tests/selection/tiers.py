@@ -16,9 +16,9 @@ QUICK = (
     "tests/laws/test_dag_laws.py",
     "tests/laws/test_vote_laws.py",
     # Runs, maps and proposals
-    "tests/lab/test_maps.py",
     "tests/lab/test_proposals.py",
     "tests/lab/test_run.py",
+    "tests/maps/test_maps.py",
     "tests/worker/test_execute.py",
     "tests/worker/test_shared_objects.py",
     # Tools and model calls

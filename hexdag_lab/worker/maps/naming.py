@@ -2,8 +2,7 @@
 
 The item of a dict is named by its key, and any other by its content. A result holds for one name and one content.
 
-The records of earlier releases must still be found. After a change, run `tests/lab/test_maps.py`,
-`tests/tools/test_keys.py` and `tests/worker/test_old_map_records.py`.
+The records of earlier releases must still be found. After a change, run `tests/maps`.
 """
 
 from __future__ import annotations
