@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Literal, Self, Unpack
 from hexdag_lab.agents import Agent, name_of
 from hexdag_lab.core.base import screens
 from hexdag_lab.core.base.encoding import composed
-from hexdag_lab.core.base.errors import DagError, SchemaError, UnknownNode
+from hexdag_lab.core.base.errors import DagError, Refused, SchemaError, UnknownNode
 from hexdag_lab.core.base.safe_text import safe
 from hexdag_lab.core.base.secrets import masked_text
 from hexdag_lab.core.base.wording import first_few
@@ -38,7 +38,7 @@ from hexdag_lab.core.dag.node import DIGEST, SOURCE, NodeLike, NodeRef, NodeSpec
 from hexdag_lab.core.dag.node import name_of as node_name
 from hexdag_lab.core.dag.options import Amount, exact
 from hexdag_lab.core.dag.structure.entry import existing_nodes
-from hexdag_lab.core.dag.tasks import task_of
+from hexdag_lab.core.dag.tasks import is_task, task_of
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.events import AnyEvent, ResultsPruned, VersionCommitted
 from hexdag_lab.core.machine.evolve import replayed
@@ -1654,6 +1654,9 @@ class Run:
         """
         queue_refusals.refuse_in_queue(self.state, "debug", node)
         values, spec = self.inputs(node), self.dag.nodes[node_name(node)]
+        if is_task(spec):
+            fix = f"read what its agent did with run.conversation({spec.name!r})"
+            raise Refused(f"{spec.name} is a task in words, so it has no function to debug", rule="task", fix=fix)
         fn, text = spec.fn or self._connection.shipping.node_code(spec).fn, _text_of(spec)
         if isinstance(fn, SourceText):  # its inputs need the classes that its text sees
             loaded = self._connection.shipping.node_code(spec)

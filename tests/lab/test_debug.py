@@ -70,3 +70,12 @@ def test_a_node_without_inputs_yet_says_so() -> None:
             run.wait(20)
         with pytest.raises(hx.NotFinished, match="bad has no result"):
             run.debug("after", plainly)
+
+
+def test_a_task_in_words_has_no_function_to_debug(lab):
+    lab.add_agent(hx.Agent("writer", does="Writes", run=lambda inputs: "a report"))
+    run = lab.start(hx.Dag.of(hx.task("writer", "Write it.", title="Write")))
+    run.wait(20)
+    with pytest.raises(hx.Refused, match=r"write is a task in words.*run\.conversation\('write'\)"):
+        run.debug("write", plainly)
+    assert run.conversation("write") is not None
