@@ -13,8 +13,10 @@ from dataclasses import dataclass, replace
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.changeset import Changeset, Handling
 from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.keys import spec_key
 from hexdag_lab.core.dag.notes import NoteChange, how_to_look
 
+from .inputs import taken_by_parameter
 from .run import PASSED, SETTLED, NodeRecord, NodeState, is_set_by_hand
 
 _DEFAULT_HANDLING = Handling()
@@ -92,6 +94,7 @@ def plan(old: Dag, new: Dag, changeset: Changeset, look: RecordOf, cleanups: Ite
     planner.plan_results()
     planner.plan_notes()
     planner.plan_dependents(cleanups)
+    planner.plan_checkpoints(old)
     return planner.finish(implied_reruns)
 
 
@@ -203,6 +206,25 @@ class _Planner:
         for name in brought_back(self.new, starting_nodes, look, cleanups) - set_results:
             (self.rerun if _finished_state(look(name)) else self.restart).add(name)
 
+    def plan_checkpoints(self, old: Dag) -> None:
+        """Restart each node that would continue from a checkpoint made with other code, parameters or inputs.
+
+        Such a node is between two attempts, as before a retry, so the other steps take it for one that has not begun.
+        """
+        changeset, new = self.changeset, self.new
+        outdated_nodes = {name for name in changeset.changed if spec_key(old.nodes[name]) != spec_key(new.nodes[name])}
+        outdated_nodes.update(down for _, down in changeset.edges)
+        for name in self.restart | self.rerun | changeset.results.keys():
+            if name in new:
+                outdated_nodes.update(new.dependents(name))
+        if changeset.inputs:
+            readers = {name for name, entry in new.entries.items() if taken_by_parameter(entry, changeset.inputs)}
+            outdated_nodes.update(readers)
+        for name in outdated_nodes - changeset.results.keys():
+            if name in new and _waits_with_checkpoint(self.look(name)):
+                self.start.discard(name)
+                self.restart.add(name)
+
     def finish(self, implied_reruns: tuple[str, ...]) -> Plan:
         """Return the plan, with the attempts that are lost, and with a refusal for each input that cannot change."""
         # A node may get other inputs if it starts afresh, or if the change sets or discards its result.
@@ -239,7 +261,7 @@ def why_no_note(name: str, record: NodeRecord, agent: str | None) -> Refusal | N
 def _starts_again(record: NodeRecord, change: NoteChange, *, is_map: bool) -> bool:
     """Whether a change of its notes starts a node again. One that runs finds a new note at its next look."""
     if record.notes.has_read_any(change.dropped):
-        return _has_started(record)
+        return _has_started(record) or _waits_with_checkpoint(record)
     if not change.added:
         return False
     if _at_work(record):
@@ -249,6 +271,10 @@ def _starts_again(record: NodeRecord, change: NoteChange, *, is_map: bool) -> bo
 
 def _has_started(record: NodeRecord) -> bool:
     return record.state in (NodeState.RUNNING, NodeState.SUSPENDED, *PASSED, NodeState.FAILED)
+
+
+def _waits_with_checkpoint(record: NodeRecord | None) -> bool:
+    return record is not None and record.saved is not None and record.state in (NodeState.WAITING, NodeState.READY)
 
 
 def _failed(record: NodeRecord | None) -> bool:
