@@ -4,6 +4,9 @@ For each node and edge a changeset holds the old and the new value. So it can be
 compared without the graph it was made on. `rebase` compares and sets each of them, then validates the result as a
 whole, because two changes that are valid alone can close a cycle together. A conflict is a value with both intents.
 
+A *spec* is a node's code, parameters and options. A *wire* is an edge as its downstream node keeps it: the upstream's
+name, and the parameter that the upstream fills.
+
 Two edits of the same graph both apply, with the same result in either order, except for these:
 
     the same node added by both                        equal, with equal edges: nothing left to do; else both-added
@@ -173,12 +176,14 @@ class Changeset:
         """Return the change from the graph `old` to the graph `new`."""
         nodes: dict[str, NodeChange] = {}
         edges: dict[Edge, EdgeChange] = {}
-        for name, before, after in old.entries.diff(new.entries):
-            if before is None or after is None or before.spec.digest != after.spec.digest:
-                nodes[name] = NodeChange(before.spec.digest if before else None, after.spec if after else None)
-            old_wires = {wire.up: wire for wire in before.wires} if before else {}
-            new_wires = {wire.up: wire for wire in after.wires} if after else {}
-            # A wire is an edge as its downstream node has it: the upstream, and the parameter that it fills.
+        # An entry has a node's spec and its incoming edges (wires). It is None in the graph that lacks the node.
+        for name, old_entry, new_entry in old.entries.diff(new.entries):
+            old_digest = old_entry.spec.digest if old_entry else None
+            new_spec = new_entry.spec if new_entry else None
+            if new_spec is None or new_spec.digest != old_digest:
+                nodes[name] = NodeChange(old_digest, new_spec)
+            old_wires = {wire.up: wire for wire in old_entry.wires} if old_entry else {}
+            new_wires = {wire.up: wire for wire in new_entry.wires} if new_entry else {}
             for up in old_wires.keys() | new_wires.keys():
                 if old_wires.get(up) != new_wires.get(up):
                     edges[up, name] = EdgeChange(old_wires.get(up), new_wires.get(up))
@@ -333,12 +338,7 @@ class Changeset:
     @property
     def empty(self) -> bool:
         """Whether it changes nothing."""
-        return (
-            not self.nodes
-            and not self.edges
-            and not self.results
-            and not (self.inputs or self.operations or self.notes)
-        )
+        return not (self.nodes or self.edges or self.results or self.inputs or self.operations or self.notes)
 
     @property
     def operations(self) -> list[str]:
@@ -408,23 +408,27 @@ class Changeset:
     def digest(self) -> bytes:
         """Hash of the net effect, without the graph it was made on: 32 bytes."""
         if not self._digest:
-            object.__setattr__(self, "_digest", self._hashed())
+            object.__setattr__(self, "_digest", self._compute_digest())
         return self._digest
 
-    def _hashed(self) -> bytes:
-        """Return the digest of the change. An empty optional part adds nothing, so that older digests stay valid."""
-        nodes = [
-            (name, change.old, change.new and digest(change.new.digest, (change.new.blob or "").encode()))
-            for name, change in self.nodes.items()
-        ]
+    def _compute_digest(self) -> bytes:
+        """Return the hash of all that the change does. Its base, reason and title do not count."""
+        nodes = [(name, change.old, _digest_with_code(change.new)) for name, change in self.nodes.items()]
         edges = [(edge, change.old, change.new) for edge, change in self.edges.items()]
         handling = [(name, rule.running, rule.finished) for name, rule in self.handling.items()]
-        results = [encode(FrozenDict(self.results))] if self.results else []
-        inputs = ["inputs", encode(FrozenDict(self.inputs))] if self.inputs else []
-        reruns = ["reruns", encode(FrozenDict(self.detailed_reruns))] if self.detailed_reruns else []
-        reloads = ["reloads", [reload.identity for reload in self.reloads]] if self.reloads else []
-        notes = ["notes", encode(FrozenDict(self.notes))] if self.notes else []
-        return hash_of((sorted(nodes), sorted(edges), sorted(handling), *results, *inputs, *reruns, *reloads, *notes))
+        parts: list[Any] = [sorted(nodes), sorted(edges), sorted(handling)]
+        # An empty optional part adds nothing, so that digests from before that part existed stay valid.
+        if self.results:
+            parts.append(encode(FrozenDict(self.results)))
+        if self.inputs:
+            parts += ["inputs", encode(FrozenDict(self.inputs))]
+        if self.detailed_reruns:
+            parts += ["reruns", encode(FrozenDict(self.detailed_reruns))]
+        if self.reloads:
+            parts += ["reloads", [reload.identity for reload in self.reloads]]
+        if self.notes:
+            parts += ["notes", encode(FrozenDict(self.notes))]
+        return hash_of(tuple(parts))
 
     def __eq__(self, other: object) -> bool:
         if not isinstance(other, Changeset):
@@ -502,35 +506,20 @@ class Changeset:
         Returns:
             The same change on that graph, or a `Conflict` if someone else changed the same node or edge.
         """
-        # This changeset is itself the result of a rebase on that very graph.
-        if self._onto is onto:
+        if self._onto is onto:  # it has been rebased on that very graph already
             return self
-        nodes: dict[str, NodeChange] = {}
-        edges: dict[Edge, EdgeChange] = {}
-        for name, node in self.nodes.items():
-            entry = onto.entries.get(name)
-            current_digest = None if entry is None else entry.spec.digest
-            # The graph already has the new node, so this part is dropped. A part whose old and new hash are equal
-            # stays, because it replaces only the stored code, of which the hash says nothing.
-            if current_digest == node.after != node.old:
-                if node.old is None and onto.wires(name) != self._new_wires(name):
-                    return Conflict("both-added", (name,), "adds it", "it was added with other inputs")
-                continue
-            if current_digest != node.old:
-                return _node_conflict(name, node, entry)
-            nodes[name] = node
-        for edge, change in self.edges.items():
-            wire = _wire_at(onto, edge)
-            if wire == change.new:
-                continue
-            if wire != change.old:
-                return _edge_conflict(edge, change, wire)
-            edges[edge] = change
+        nodes = self._nodes_left_to_change(onto)
+        if isinstance(nodes, Conflict):
+            return nodes
+        edges = self._edges_left_to_change(onto)
+        if isinstance(edges, Conflict):
+            return edges
+        # A node that gets a result or a note must still exist.
+        for names, intention in ((self.results, "gives it another result"), (self.notes, "gives it a note")):
+            if missing_nodes := sorted(name for name in names if name not in onto and name not in nodes):
+                return Conflict("remove-vs-change", tuple(missing_nodes), intention, "it was removed")
         rebased = replace(self, base=onto.digest, nodes=FrozenDict(nodes), edges=edges, target=None)
-        if missing_nodes := sorted(name for name in self.results if name not in onto and name not in nodes):
-            return Conflict("remove-vs-change", tuple(missing_nodes), "gives it another result", "it was removed")
-        if missing_nodes := sorted(name for name in self.notes if name not in onto and name not in nodes):
-            return Conflict("remove-vs-change", tuple(missing_nodes), "gives it a note", "it was removed")
+        # Each part fits by itself, but the graph as a whole may still be invalid.
         try:
             target = onto.apply(rebased)
         except CycleError as error:
@@ -539,8 +528,35 @@ class Changeset:
             kind = _KINDS.get(type(error), "dangling")
             return Conflict(kind, tuple(self.nodes) or _names(self), f"wants {self.summary}", str(error))
         rebased = replace(rebased, target=target)
-        object.__setattr__(rebased, "_onto", onto)
+        object.__setattr__(rebased, "_onto", onto)  # so that `onto.apply` can reuse `target`
         return rebased
+
+    def _nodes_left_to_change(self, onto: Dag) -> dict[str, NodeChange] | Conflict:
+        """Return the changes of nodes that `onto` does not have yet, or the first conflict."""
+        nodes: dict[str, NodeChange] = {}
+        for name, change in self.nodes.items():
+            entry = onto.entries.get(name)
+            current_digest = None if entry is None else entry.spec.digest
+            # This case comes first: a change of only the stored code keeps the digest, and would seem to be done.
+            if current_digest == change.old:
+                nodes[name] = change
+            elif current_digest != change.after:
+                return _node_conflict(name, change, entry)
+            elif change.old is None and onto.wires(name) != self._new_wires(name):
+                return Conflict("both-added", (name,), "adds it", "it was added with other inputs")
+        return nodes
+
+    def _edges_left_to_change(self, onto: Dag) -> dict[Edge, EdgeChange] | Conflict:
+        """Return the changes of edges that `onto` does not have yet, or the first conflict."""
+        edges: dict[Edge, EdgeChange] = {}
+        for edge, change in self.edges.items():
+            wire = _wire_at(onto, edge)
+            if wire == change.new:
+                continue
+            if wire != change.old:
+                return _edge_conflict(edge, change, wire)
+            edges[edge] = change
+        return edges
 
     def _new_wires(self, name: str) -> tuple[Wire, ...]:
         """The wires of a node that this change adds."""
@@ -574,6 +590,13 @@ class Changeset:
 _KINDS: Mapping[type[DagError], str] = {UnboundParameter: "unbound", TypeMismatch: "type"}
 _RUNNING, _FINISHED = ("refuse", "finish_old", "restart"), ("refuse", "keep", "stale", "rerun")
 _HANDLINGS = {(r, f) for r in _RUNNING for f in _FINISHED}
+
+
+def _digest_with_code(spec: NodeSpec | None) -> bytes | None:
+    """Return a hash of a spec and of its stored code (`blob`), which the spec's own digest leaves out."""
+    if spec is None:
+        return None
+    return digest(spec.digest, (spec.blob or "").encode())
 
 
 def _wire_at(dag: Dag, edge: Edge) -> Wire | None:
@@ -624,12 +647,12 @@ def _to_data(changeset: Changeset) -> dict[str, Any]:
         data["reloads"] = encode(changeset.reloads)
     if changeset.notes:
         data["notes"] = encode(FrozenDict(changeset.notes))
+    data |= sources.to_data()
     optional_parts = {"results": changeset.results, "inputs": changeset.inputs, "subgraphs": changeset.subgraphs}
-    return (
-        data
-        | sources.to_data()
-        | {name: encode(FrozenDict(values)) for name, values in optional_parts.items() if values}
-    )
+    for name, values in optional_parts.items():
+        if values:
+            data[name] = encode(FrozenDict(values))
+    return data
 
 
 def _from_data(data: Mapping[str, Any]) -> Changeset:

@@ -141,10 +141,12 @@ class Dag:
 
     @classmethod
     def _make(cls, maps: Maps, version: int, ancestry: Ancestry | None, waves: NodeWaves | WaveMoves | None) -> Dag:
-        """Return a graph made of these parts, without checking them. A `Dag` is frozen, hence `__setattr__`."""
-        dag, set_field = cls.__new__(cls), object.__setattr__
-        set_field(dag, "entries", maps[0])
-        set_field(dag, "_places", maps[1])
+        """Return a graph made of these parts, without checking them."""
+        entries, places = maps
+        dag = cls.__new__(cls)
+        set_field = object.__setattr__  # a `Dag` is immutable, so its own `__setattr__` raises
+        set_field(dag, "entries", entries)
+        set_field(dag, "_places", places)
         set_field(dag, "version", version)
         set_field(dag, "_ancestry", ancestry)
         set_field(dag, "_waves", waves)
@@ -201,8 +203,8 @@ class Dag:
         place = self._places.get(name)
         if place is None:
             raise unknown_node(name, self.entries)
-        # A place is (level, downstreams).
-        return frozenset(place[1])
+        _level, downstreams = place
+        return frozenset(downstreams)
 
     def wires(self, node: Any) -> tuple[Wire, ...]:
         """Return how the upstreams of a node fill its parameters, sorted by upstream."""
@@ -234,15 +236,15 @@ class Dag:
     @property
     def waves(self) -> NodeWaves:
         """The nodes by level, each wave sorted: topological generations."""
-        # They are computed on first use: from the nodes' levels, or from an older graph's waves and the moves since.
-        waves = self._waves
-        if waves is None:
-            waves = waves_of((name, place[0]) for name, place in self._places.items())
-        elif isinstance(waves, WaveMoves):
-            waves = waves.waves()
+        cached_waves = self._waves
+        if cached_waves is None:
+            waves = waves_of((name, level) for name, (level, _) in self._places.items())
+        elif isinstance(cached_waves, WaveMoves):
+            # An older version's waves, and the nodes whose level has changed since. Updating these is quicker.
+            waves = cached_waves.waves()
         else:
-            return waves
-        object.__setattr__(self, "_waves", waves)
+            return cached_waves
+        object.__setattr__(self, "_waves", waves)  # for the next use
         return waves
 
     def waves_after(self, finished: Iterable[Any]) -> NodeWaves:
@@ -408,6 +410,7 @@ class Dag:
         Raises:
             DagError: If the change conflicts with this graph.
         """
+        # `rebase` builds the new graph to check it, and the change keeps that graph.
         if (cached_result := change.result_on(self)) is not None:
             return cached_result
         if change.base != self.digest:
@@ -417,15 +420,17 @@ class Dag:
             change = rebased
         # Remove old edges first and add new ones last, so that no intermediate graph is invalid.
         edit = self._edit()
-        edit.unlink_all([edge for edge, wires in change.edges.items() if wires.old is not None])
+        old_edges = [edge for edge, wires in change.edges.items() if wires.old is not None]
+        edit.unlink_all(old_edges)
         for name, node in change.nodes.items():
             if node.new is None:
                 edit.drop(name)
             elif node.old is None:
                 edit.add(node.new, ())
             else:
-                edit.respec(node.new)
-        edit.link_all([(down, wires.new) for (_, down), wires in change.edges.items() if wires.new is not None])
+                edit.respec(node.new)  # replaces the spec, and keeps the node's edges
+        new_wires = [(down, wires.new) for (_, down), wires in change.edges.items() if wires.new is not None]
+        edit.link_all(new_wires)
         return self._edited(edit)
 
     def _edit(self) -> GraphEdit:

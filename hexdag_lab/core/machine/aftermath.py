@@ -25,22 +25,24 @@ _ENDS = (
 
 
 def follow_proposals(step: Step) -> None:
-    """React to the step's events: refit open changes to a new version, and follow up revised and ended proposals."""
-    for event in step.events:  # the list grows meanwhile
+    """Update the other proposals after this step has made a new version, or has revised or ended a proposal."""
+    for event in step.events:  # the events that this loop emits are visited too
         if isinstance(event, ev.VersionCommitted):
             # Two agents' plans for the same task are alternatives, so the one that is applied ends the others.
             turns.end_rivals(step, event.proposal)
-            _refit_open_changes(step)
+            _rebase_open_changes(step)
         elif isinstance(event, ev.ProposalRevised):
-            settle(step, event.proposal)  # the owner's own proposal may need no ballot
+            # Ask the policy at once, since it may need no new ballot, as for a proposal of the owner.
+            settle(step, event.proposal)
         elif isinstance(event, _ENDS):
             proposal = step.state.proposals[event.proposal]
-            _end_suspension(step, proposal)
+            _end_suspension(step, proposal)  # if it was a person's edit of another proposal
             # An agent may try again if its proposal has ended in a conflict or failed a late check.
             turns.ask_again(step, proposal)
 
 
-def _refit_open_changes(step: Step) -> None:
+def _rebase_open_changes(step: Step) -> None:
+    """Rebase each open change of the graph on the latest version. `refit` ends a change that conflicts with it."""
     for id_ in step.state.open:
         proposal = step.state.proposals[id_]
         if proposal.changes_graph and not proposal.terminal and not step.state.is_suspended(proposal):
@@ -48,17 +50,17 @@ def _refit_open_changes(step: Step) -> None:
 
 
 def _end_suspension(step: Step, edit: Proposal) -> None:
-    """Deal with the original proposal after a person's edit of it has ended.
+    """Supersede or resume the original proposal after a person's edit of it has ended.
 
-    The vote on the original is suspended while an edit is open. If the edit has prevailed, the original is superseded.
+    The vote on the original is suspended while an edit is open. If the graph now has the edit, the original ends.
     Otherwise its vote goes on, on the latest version, unless another edit still suspends it.
     """
-    original = step.state.proposals.get(edit.edits)
+    original = step.state.proposals.get(edit.edits)  # None if the ended proposal is no edit
     if original is None or original.terminal:
         return
     if step.state.has_prevailed(edit.id):
         why = f"{edit.by} has edited it, and {edit.id} takes its place"
         end(step, ev.ProposalSuperseded, original.id, why, edit.by, other=edit.id)
     elif not step.state.is_suspended(original):
-        refit(step, original, MOVED)
-        settle(step, original.id)
+        refit(step, original, MOVED)  # rebases it, since the graph may have moved on meanwhile
+        settle(step, original.id)  # the ballots so far may already decide it

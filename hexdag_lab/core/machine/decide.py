@@ -2,6 +2,10 @@
 
 `apply` also returns the next state, so that a controller need not fold the events a second time. `recover` returns the
 effects to repeat after a crash.
+
+A *message* is a command or a report. An *event* is a fact for the journal. An *effect* is something that the controller
+has to do, such as to submit a task or to reply. A `Step` collects the events and effects of one message. The *pool* is
+the run's workers, with their scheduler.
 """
 
 from __future__ import annotations
@@ -59,71 +63,90 @@ from .trials import trials
 
 def decide(state: RunState, message: ms.Message) -> tuple[list[ev.AnyEvent], list[ef.Effect]]:
     """The events that record a message, and the effects that it asks of the world."""
-    step = _decided(Step(state, message.at), message)
+    step = Step(state, message.at)
+    _handle(step, message)
     return step.events, step.effects
 
 
 def apply(
     state: RunState,
     message: ms.Message,
-    least: float = 0.0,
+    earliest: float = 0.0,
     sign: Sign = unsigned,
-    takes: TakesParams = without_catalog,
+    takes_params: TakesParams = without_catalog,
 ) -> tuple[RunState, list[ev.AnyEvent], list[ef.Effect]]:
-    """Decide a message, and return the new state, the events and the effects.
+    """Handle a message as `decide` does, and return the new state along with the events and the effects.
 
-    `least` is the earliest time that the events may have. `decide` does the same, but returns no state.
+    The last three arguments bring what the pure core lacks: a clock, the lab's key and the catalog.
+
+    Args:
+        state: The run's state before the message.
+        message: A command or a report.
+        earliest: No event gets an earlier time. It keeps a run's time going after the clock was set back.
+        sign: Signs a value with the lab's key.
+        takes_params: Says whether an operation of the catalog accepts a node's parameters.
     """
-    step = _decided(Step(state, message.at, least, sign, takes), message)
+    step = Step(state, message.at, earliest, sign, takes_params)
+    _handle(step, message)
     return step.state, step.events, step.effects
 
 
-def _decided(step: Step, message: ms.Message) -> Step:
-    """Handle one message and all that follows from it, and return the `Step` with the events and effects.
-
-    After the message's own handler, each feature reacts to what has changed since `old_state`.
-    """
+def _handle(step: Step, message: ms.Message) -> None:
+    """Add to `step` the events and effects of a message, and of all that follows from it."""
     old_state = step.state
-    # A study has handlers of its own. After them, only its calls of models remain to be charged.
     if old_state.study is not None:
-        study.decide(step, message)
-        if step.state.ledger.open:
-            lost_calls.charge_lost(step, message)
-        money.charge_run(step, old_state)
-        return step
+        _handle_in_study(step, message)
+        return
     if not old_state.started and not isinstance(message, ms.StartRun | ms.StartStudy):
-        if isinstance(message, ms.COMMANDS):
+        if isinstance(message, ms.COMMANDS):  # the sender of a command waits for a reply
             step.reply(Refused("there is no such run", rule="unknown-run", fix="see lab.runs()"))
-        return step
-    if old_state.day is not None and not isinstance(message, ms.Attach):  # a new leader takes over first
+        return
+    # A daily budget is renewed before the message can spend from it. Only a new leader's `Attach` goes first.
+    if old_state.day is not None and not isinstance(message, ms.Attach):
         days.renew_if_due(step)
     _route(step, message)
     _follow_pool(step, message)
+    _follow_up(step, old_state, message)
+
+
+def _handle_in_study(step: Step, message: ms.Message) -> None:
+    """Give a message to a study's own handlers, and charge the study's calls of models to the run that it improves."""
+    old_state = step.state
+    study.decide(step, message)
+    if step.state.ledger.open:
+        lost_calls.charge_lost(step, message)
+    money.charge_run(step, old_state)
+
+
+def _follow_up(step: Step, old_state: RunState, message: ms.Message) -> None:
+    """Let each feature react to what a message's handler has changed since `old_state`."""
     # Calls of models that are still open are charged if the message means that their end will never be reported.
     if step.state.ledger.open and may_lose_calls(step, message):
         lost_calls.charge_lost(step, message)
     # A queue has got new rules, which may change who decides its open proposals.
     if step.state.earlier_rules is not old_state.earlier_rules:
         new_rules.hand_over_votes(step)
-    # The handler of `Dispatch` follows the proposals itself.
+    # One proposal's end may change the others. The handler of `Dispatch` has seen to that itself.
     if step.state.proposals is not old_state.proposals and not isinstance(message, ms.Dispatch):
         aftermath.follow_proposals(step)
     # In a queue with groups, a new message may outdate a call of a tool that waits for approval.
     if old_state.queue is not None and old_state.queue.terms.group:
         queue_requests.replace_requests(step)
+    # Nodes that wait for a vote or an answer go on if it has come.
     waits.follow_up(step, old_state, message)
     if old_state.queue is not None:
         verdicts.record_verdicts(step, old_state.queue)
     if old_state.resting:
         _wake_if_needed(step)
+    # The new events may ask an agent for a repair or a revision, and may make nodes wait for an agent.
     if step.events:
         turns.follow_up(step, old_state)
         holding.begin_holds(step)
         holding.end_holds(step)
-    return step
 
 
 def _route(step: Step, message: ms.Message) -> None:
+    """Call the handler of the message's type."""
     if (routed := rules_for(message).route(step, message)) is not None:
         kind: type = type(routed)
         handler = _HANDLERS.get(kind) or _feature_handler(kind)
@@ -131,6 +154,7 @@ def _route(step: Step, message: ms.Message) -> None:
 
 
 def _follow_pool(step: Step, message: ms.Message) -> None:
+    """Tell the features that have work on several workers when a worker has come or gone."""
     if step.events and isinstance(message, ms.WorkerSeen | ms.PoolChanged):
         shards.follow_pool(step, message)
         if step.state.queue is not None:
@@ -140,20 +164,24 @@ def _follow_pool(step: Step, message: ms.Message) -> None:
 
 
 def _wake_if_needed(step: Step) -> None:
-    """Wakes a resting run that has work again, and sends all its versions to the pool, which has forgotten them."""
-    # The pool needs no version while the run rests. If the run wakes, all versions are published below.
+    """Wake a resting run if the step has given it work again. Otherwise only bring its status up to date."""
+    # `Publish` sends a version of the graph to the pool, which keeps none while the run rests.
     step.effects = [effect for effect in step.effects if not isinstance(effect, ef.Publish)]
-    if step.state.finished and step.state.queue is not None:  # its stages never settle
+    state = step.state
+    # A queue's stages never settle, so a finished queue would always seem to have nodes left.
+    if state.finished and state.queue is not None:
         return
-    has_work = step.state.left or step.state.is_trying or step.state.open or step.state.discussion.open
-    if has_work or _may_need_goal_check(step):
+    has_unsettled_nodes = state.left > 0
+    awaits_members = state.open or state.discussion.open  # open proposals, or agents that were asked something
+    if has_unsettled_nodes or state.is_trying or awaits_members or _may_need_goal_check(step):
         step.emit(ev.RunWoken)
-        step.effects[:0] = published(step.state)
-        step.effects += tool_voters.late_votes(step.state)  # the process that asked for them may have ended
+        step.effects = published(step.state) + step.effects  # the pool needs all versions again, before any task
+        # Ask again for agents' missing votes on calls of tools: the process that asked for them may have ended.
+        step.effects += tool_voters.late_votes(step.state)
     elif any(isinstance(event, ev.VersionCommitted) for event in step.events):
         # The run stays at rest, but its status may change: the new version may have removed the node that had failed.
-        status = attempts.outcome(step.state)
-        if status is not step.state.status:
+        status = attempts.final_status(state)
+        if status is not state.status:
             step.emit(ev.RunFinished, status=status)
 
 
@@ -361,25 +389,24 @@ def _tick(step: Step, m: ms.Tick) -> None:
 
 
 def _dispatch(step: Step, message: ms.Dispatch) -> None:
-    """Start whatever can start now: approved proposals, test jobs, attempts and a queue's walkers.
-
-    A test job tries a proposal on a queue's past cases. A walker is an attempt that takes cases through their stages.
-    """
+    """Apply the approved proposals, and then start whatever can start. A `Dispatch` follows each batch of messages."""
     if step.state.approved:
-        proposal_kinds.land(step)
+        proposal_kinds.land(step)  # applies those that need not wait any longer
+    # Go on with the tests of proposals on a queue's past cases. The end of a test may apply its proposal.
     if step.state.case_tests.recent:
-        jobs.dispatch(step)  # the end of a test may apply its proposal
+        jobs.dispatch(step)
+    # Draw the consequences now, before nodes are chosen: a hold may have ended, and no further step may come.
     if step.events:
         aftermath.follow_proposals(step)
         turns.drop_needless(step)
-        holding.end_holds(step)  # before the nodes are chosen: no further step may come
-    trials.end_trials(step)
-    budget_requests.watch(step)
+        holding.end_holds(step)
+    trials.end_trials(step)  # stops the nodes that were tried out for a proposal that is now decided
+    budget_requests.watch(step)  # pauses the run at a limit of its budget, or resumes it if the work fits again
     attempts.dispatch(step, message)
     if step.state.queue is not None:
-        walkers.dispatch(step)
+        walkers.dispatch(step)  # a walker is an attempt that takes a queue's cases through their stages
     # A node did not fit into the budget, so the run may have to pause and ask for more.
-    if step.short:
+    if step.exceeds_budget:
         budget_requests.watch(step)
 
 

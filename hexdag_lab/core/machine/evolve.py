@@ -1,6 +1,8 @@
 """`evolve(state, event) -> state`: how each event changes the state. Nothing is decided here, and nothing can fail.
 
-`execution/readiness` counts the upstreams that nodes wait for.
+An *evolver* is the function for one type of event. A node is *submitted* when it is handed to the pool of workers. Each
+submission has a higher number, its *fence*, by which reports about older submissions are recognised. A node's `unmet`
+counts its unfinished upstreams, and `unsent` those of them that are not even submitted: see `execution/readiness`.
 """
 
 from __future__ import annotations
@@ -29,7 +31,7 @@ from .budget.limits import charge, clocked
 from .case_tests import evolve_tests
 from .discussion.evolve_turns import TURNS
 from .execution.cleanup import cleanup_ready, cleanups_in, run_ending, without_rest
-from .execution.concurrency import queued, taken_out
+from .execution.concurrency import dequeue, queued
 from .execution.evolve_execution import (
     items_reported,
     lease_awaited,
@@ -75,51 +77,65 @@ def evolve(state: RunState, event: ev.AnyEvent) -> RunState:
     """
     kind: type = type(event)
     new_state = _evolver_of(kind)(state, event)
-    # The ledger of model calls, the counts of restarts, people's notes to nodes, and then a queue's records.
-    if (follow_up := CALL_FOLLOW_UPS.get(type(event))) is not None:
-        new_state = follow_up(state, new_state, event)
-    if (count_restart := RESTARTS.get(type(event))) is not None:
-        new_state = count_restart(state, new_state, event)
-    if (follow_up := NOTE_FOLLOW_UPS.get(type(event))) is not None:
-        new_state = follow_up(state, new_state, event)
-    if state.queue is not None and (follow_up := evolve_queue.QUEUE_FOLLOW_UPS.get(type(event))) is not None:
-        new_state = follow_up(state, new_state, event)
-    if state.queue is not None and (follow_up := evolve_watches.WATCH_FOLLOW_UPS.get(type(event))) is not None:
-        new_state = follow_up(state, new_state, event)
-    if new_state.queue is not None and (new_state.nodes is not state.nodes or type(event) is ev.QueueTermsSet):
-        new_state = evolve_polls.follow_source(new_state, event.at)
-    # Drop the waits, moves between workers and claims of leases whose attempts have ended.
-    if (new_state.steps.parked or new_state.steps.given_up) and new_state.nodes is not state.nodes:
-        new_state = without_ended_waits(new_state)
-    if new_state.moves:
-        new_state = on_their_way(new_state)
-    if new_state.claims:
-        new_state = without_ended(state, new_state)
-    # Queue the nodes again that were held back for an agent or for an approved change, if the event frees them.
-    if state.holds or state.unapplied:
-        new_state = with_freed(state, new_state, event)
-    if new_state.cleanups:
-        new_state = cleanup_ready(new_state)
+    for follow_ups in _FOLLOW_UPS:
+        if kind in follow_ups:
+            new_state = follow_ups[kind](state, new_state, event)
+    if new_state.queue is not None:
+        new_state = _follow_up_queue(state, new_state, event)
+    new_state = _follow_up_scheduling(state, new_state, event)
+    # The budget's clock runs only while attempts are in the pool, so that it does not count while people think.
     is_working = new_state.at_work > 0 and new_state.status is RunStatus.RUNNING
-    # The budget's clock runs only while attempts are in the pool, so start or stop it when that changes.
-    if is_working is (new_state.since is None):  # a budget's time does not count while people think
-        new_state = clocked(new_state, event.at, event.at if is_working else None)
+    is_clock_running = new_state.since is not None
+    if is_working != is_clock_running:
+        new_state = clocked(new_state, stopped=event.at, since=event.at if is_working else None)
     # Remember the last event that agents get, and the last one that told something new about durations or failures.
-    hookable = event.seq if is_hooked(new_state, event) else state.hookable
-    measured = event.at if type(event) in _MEASURING else state.measured
-    return new_state._replace(seq=event.seq, at=event.at, hookable=hookable, measured=measured)
+    last_for_agents = event.seq if is_hooked(new_state, event) else state.hookable
+    last_measurement = event.at if kind in _MEASURING else state.measured
+    return new_state._replace(seq=event.seq, at=event.at, hookable=last_for_agents, measured=last_measurement)
+
+
+def _follow_up_queue(old_state: RunState, state: RunState, event: ev.AnyEvent) -> RunState:
+    """Return `state` with a queue's records of cases, watched changes and polls brought up to date."""
+    kind: type = type(event)
+    if old_state.queue is not None:
+        for follow_ups in (evolve_queue.QUEUE_FOLLOW_UPS, evolve_watches.WATCH_FOLLOW_UPS):
+            if kind in follow_ups:
+                state = follow_ups[kind](old_state, state, event)
+    # A poll is a run of the source node, so the polls depend on that node and on the queue's terms.
+    if state.nodes is not old_state.nodes or kind is ev.QueueTermsSet:
+        state = evolve_polls.follow_source(state, event.at)
+    return state
+
+
+def _follow_up_scheduling(old_state: RunState, state: RunState, event: ev.AnyEvent) -> RunState:
+    """Return `state` without what ended attempts have left behind, and with the nodes queued that an event frees."""
+    # Drop the waits, the moves between workers and the claims of leases whose attempts have ended.
+    if (state.steps.parked or state.steps.given_up) and state.nodes is not old_state.nodes:
+        state = without_ended_waits(state)
+    if state.moves:
+        state = on_their_way(state)
+    if state.claims:
+        state = without_ended(old_state, state)
+    # Queue the nodes that were held back for an agent or for an approved change, and the clean-up nodes that are due.
+    if old_state.holds or old_state.unapplied:
+        state = with_freed(old_state, state, event)
+    if state.cleanups:
+        state = cleanup_ready(state)
+    return state
 
 
 def is_hooked(state: RunState, event: ev.AnyEvent) -> bool:
-    """Return whether agents' `on_event` gets an event. Votes on tools are left out, as they have customers' data."""
+    """Return whether an event is passed to agents' `on_event` hooks."""
     if type(event) in _UNHOOKED:
         return False
+    # A queue's source node runs for each poll, and an agent would pay a model each time.
     if state.queue is not None and isinstance(event, ev.NodeStarted | ev.NodeSucceeded):
-        return not is_source(state, event.node)  # or an agent would pay a model for each poll
-    if not state.tools.opened:
+        return not is_source(state, event.node)
+    # The events of a vote on a tool's call are left out, because the call has customers' data.
+    if not state.tools.opened:  # the run has had no such vote
         return True
     proposal = event.proposal
-    if isinstance(proposal, str):
+    if isinstance(proposal, str):  # most events have only the proposal's id
         proposal = state.proposals.get(proposal)
     return proposal is None or proposal.call is None
 
@@ -214,7 +230,7 @@ def _run_attached(state: RunState, event: ev.RunAttached) -> RunState:
     state = clocked(state, state.at, None)  # the run made no progress in between
     state = state._replace(nodes=nodes, left=left, outstanding=0, frontier=None, lanes=FrozenDict(), hooks=hooks)
     state = state._replace(held=FrozenDict(), claims=FrozenDict(), unstored=())
-    state = with_new_time(without_trials(state, "the controller changed"), event.at)  # its agents are called again
+    state = with_new_time(_cancel_trials(state, "the controller changed"), event.at)  # its agents are called again
     return _reopened(recounted(state, state.nodes), event.again)
 
 
@@ -246,7 +262,7 @@ def _budget_renewed(state: RunState, event: ev.BudgetRenewed) -> RunState:
 
 
 def _finished(state: RunState, event: ev.RunFinished) -> RunState:
-    state = without_trials(state, "the run rests")._replace(ending=None, holds=())
+    state = _cancel_trials(state, "the run rests")._replace(ending=None, holds=())
     if state.discussion.done_when is not None:
         state = state._replace(discussion=state.discussion._replace(rested_at=event.seq))
     if event.status is not RunStatus.CANCELLED:
@@ -269,30 +285,41 @@ def _pool_offered(state: RunState, event: ev.PoolOffered) -> RunState:
 
 
 def _submitted(state: RunState, event: ev.AttemptsSubmitted) -> RunState:
-    """Return the state with nodes marked as submitted, each under its new fence.
+    """Return the state with the event's nodes marked as submitted, and taken out of their queues.
 
-    A dependent whose upstreams are now all done or submitted is queued, so that the pool can chain it to them.
+    A dependent whose upstreams are now all done or submitted is queued. It can then wait for them in the pool.
     """
-    nodes, new_records, submitted_upstreams = state.nodes, dict[str, NodeRecord](), Counter[str]()
+    new_records: dict[str, NodeRecord] = {}
+    submitted_upstreams = Counter[str]()  # dependent -> how many of its upstreams this event submits
     for name, fence in event.nodes:
-        # What belonged to the last submission is reset. `earlier` keeps how often the last few submissions have begun,
-        # because late reports about them may still come.
-        code, record = state.dag.entries[name].spec.code.digest.hex(), nodes[name]
-        new_records[name] = record._replace(
-            submitted=True, fence=fence, due=None, repeats=0, reuse=tried(state, name), code=code, movable=False,
-            checkpoints=0, begun=0, earlier=(*record.earlier[1 - REMEMBERED :], record.begun) if record.fence else (),
-            chained=record.unmet > 0, stale="", set_by="", saw=record.sees or state.version, spread=None,
-        )  # fmt: skip
+        new_records[name] = _submitted_record(state, name, fence)
         submitted_upstreams.update(counted_below(state, name))
     for dependent, count in submitted_upstreams.items():
-        record = new_records.get(dependent) or nodes[dependent]
+        record = new_records.get(dependent) or state.nodes[dependent]
         new_records[dependent] = record._replace(unsent=record.unsent - count)
-    # `unsent` counts the upstreams that are neither done nor submitted.
     freed_nodes = [dependent for dependent in submitted_upstreams if not new_records[dependent].unsent]
-    state = taken_out(state, event.taken, event.from_lanes, [name for name, _ in event.nodes])
-    return queued(
-        state._replace(nodes=nodes.update(new_records), outstanding=state.outstanding + len(event.nodes)), freed_nodes
-    )
+    submitted_nodes = [name for name, _ in event.nodes]
+    state = dequeue(state, event.taken, event.from_lanes, submitted_nodes)
+    state = state._replace(nodes=state.nodes.update(new_records), outstanding=state.outstanding + len(event.nodes))
+    return queued(state, freed_nodes)
+
+
+def _submitted_record(state: RunState, name: str, fence: int) -> NodeRecord:
+    """Return a node's record for its new submission `fence`."""
+    record = state.nodes[name]
+    # Late reports about the last few submissions may still come, so keep how often each of them has begun.
+    earlier_starts = (*record.earlier, record.begun)[-REMEMBERED:] if record.fence else ()
+    return record._replace(
+        submitted=True,
+        fence=fence,
+        earlier=earlier_starts,
+        code=state.dag.entries[name].spec.code.digest.hex(),
+        reuse=tried(state, name),  # what the result will be made from, for the cache
+        chained=record.unmet > 0,  # it waits in the pool for an upstream
+        saw=record.sees or state.version,  # the version that its `ctx.dag` shows
+        # What belonged to the last submission is reset.
+        due=None, repeats=0, begun=0, movable=False, checkpoints=0, spread=None, stale="", set_by="",
+    )  # fmt: skip
 
 
 def _withdrawn(state: RunState, event: ev.AttemptsWithdrawn) -> RunState:
@@ -310,17 +337,18 @@ def _node_started(state: RunState, event: ev.NodeStarted) -> RunState:
     `event.repeat` is above 0 if the pool has started the same submission again, as after the death of a worker.
     """
     record = state.nodes[event.node]
-    running = record._replace(
+    new_record = record._replace(
         state=NodeState.RUNNING,
         worker=event.worker,
-        began=event.at,
-        started=record.started + 1,
         why=event.why,
         version=event.version,
+        began=event.at,
+        started=record.started + 1,  # the node's starts in all its submissions
+        begun=event.repeat + 1,  # its starts in this submission
         repeats=event.repeat,
-        begun=event.repeat + 1,
     )
-    return state._replace(nodes=state.nodes.set(event.node, running), **charge(state, event.node, record))
+    charges = charge(state, event.node, record)  # the state's fields for the money and the nodes used
+    return state._replace(nodes=state.nodes.set(event.node, new_record), **charges)
 
 
 def _node_repeated(state: RunState, event: ev.NodeRepeated) -> RunState:
@@ -361,44 +389,50 @@ def _result_held(state: RunState, event: ev.ResultHeld) -> RunState:
 def _node_succeeded(state: RunState, event: ev.NodeSucceeded) -> RunState:
     """Return the state with a node's result, and queue the dependents that waited only for this node."""
     record = state.nodes[event.node]
-    charges = {} if record.begun else charge(state, event.node, record)  # the report of its start was lost
-    new_record = record._replace(
+    charges: dict[str, Any] = {}
+    if not record.begun:  # the report of its start was lost, so the attempt is charged and counted now
+        charges = charge(state, event.node, record)
+        record = record._replace(started=record.started + 1, begun=1)
+    new_records = {event.node: _succeeded_record(state, record, event)}
+    ready_nodes = []
+    for name in counted_below(state, event.node):
+        dependent = state.nodes[name]
+        unmet = dependent.unmet - 1  # its upstreams that are still unfinished
+        if unmet == 0 and dependent.state is NodeState.WAITING:
+            new_records[name] = dependent._replace(unmet=0, state=NodeState.READY, why="")
+        else:
+            new_records[name] = dependent._replace(unmet=unmet)
+        if unmet == 0 and not dependent.submitted:
+            ready_nodes.append(name)
+    early_results = state.held  # those that were reported before the results of their upstreams
+    if event.node in early_results:
+        early_results = early_results.without([event.node])
+    state = state._replace(
+        nodes=state.nodes.update(new_records),
+        outstanding=state.outstanding - 1,  # attempts in the pool
+        left=state.left - 1,  # unsettled nodes
+        held=early_results,
+        produced=state.produced + event.result.size,
+        **charges,
+    )
+    return queued(state, ready_nodes)
+
+
+def _succeeded_record(state: RunState, record: NodeRecord, event: ev.NodeSucceeded) -> NodeRecord:
+    """Return a node's record with the event's result."""
+    return record._replace(
         state=NodeState.SUCCEEDED,
-        submitted=False,
         result=event.result,
         preview=event.preview,
         seconds=event.seconds,
-        why="",
-        failure=None,
         files=event.files,
-        changed_file="",
         output=event.output,
         worker=event.worker or record.worker,
-        started=record.started + (not record.begun),
-        begun=record.begun or 1,
-        saved=None,
-        waits_for="",
         version=event.version,
-        reuse=made(state, record.reuse, event.seq),
-        place="",
-    )
-    new_records, ready_nodes = {event.node: new_record}, []
-    for dependent in counted_below(state, event.node):
-        dependent_record = state.nodes[dependent]
-        # `unmet` counts the unfinished upstreams, so 1 means that this node was the last of them.
-        if dependent_record.unmet == 1 and dependent_record.state is NodeState.WAITING:
-            new_records[dependent] = dependent_record._replace(unmet=0, state=NodeState.READY, why="")
-        else:
-            new_records[dependent] = dependent_record._replace(unmet=dependent_record.unmet - 1)
-        if dependent_record.unmet == 1 and not dependent_record.submitted:
-            ready_nodes.append(dependent)
-    held = state.held  # the results that were reported before those of their upstreams
-    if event.node in held:
-        held = held.without([event.node])
-    nodes = state.nodes.update(new_records)
-    outstanding, left, produced = state.outstanding - 1, state.left - 1, state.produced + event.result.size
-    state = state._replace(nodes=nodes, outstanding=outstanding, left=left, held=held, produced=produced, **charges)
-    return queued(state, ready_nodes)
+        reuse=made(state, record.reuse, event.seq),  # what the result was made from, for the cache
+        # What belonged to the way there is reset.
+        submitted=False, why="", failure=None, changed_file="", saved=None, waits_for="", place="",
+    )  # fmt: skip
 
 
 def _files_marked(state: RunState, event: ev.FilesMarked) -> RunState:
@@ -591,14 +625,17 @@ def _node_tried(state: RunState, event: ev.NodeTried) -> RunState:
     return state._replace(trials=FrozenDict({**state.trials, event.proposal: trial}))
 
 
-def without_trials(state: RunState, why: str) -> RunState:
-    """Return the state with the unsettled nodes of all trials cancelled, because the pool no longer has them."""
+def _cancel_trials(state: RunState, why: str) -> RunState:
+    """Return the state with the unfinished nodes of all trials cancelled, because the pool no longer has them.
+
+    A trial runs the nodes of a proposal before the vote, so that voters see their results.
+    """
     trials = {}
     for id_, trial in state.trials.items():
-        nodes = {
-            name: node if node.state in SETTLED else replace(node, state=NodeState.CANCELLED, why=why)
-            for name, node in trial.nodes.items()
-        }
+        nodes = dict(trial.nodes)
+        for name, node in trial.nodes.items():
+            if node.state not in SETTLED:
+                nodes[name] = replace(node, state=NodeState.CANCELLED, why=why)
         trials[id_] = replace(trial, nodes=FrozenDict(nodes))
     return state._replace(trials=FrozenDict(trials))
 
@@ -662,6 +699,8 @@ _EVOLVERS: dict[type, Evolver] = {
     ev.TrialStarted: _trial_started,
     ev.NodeTried: _node_tried,
 }
+#: By type of event, what else it changes: the ledger of model calls, the counts of restarts, and the notes to nodes.
+_FOLLOW_UPS = (CALL_FOLLOW_UPS, RESTARTS, NOTE_FOLLOW_UPS)
 _UNHOOKED = frozenset(ev.UNHOOKED)
 _MEASURING = frozenset(
     {ev.NodeSucceeded, ev.NodeReused, ev.NodeFailed, ev.NodeRetrying, ev.VersionCommitted, ev.RunAttached}

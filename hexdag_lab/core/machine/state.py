@@ -304,19 +304,18 @@ class RunState(NamedTuple):
         return sum(self.proposals[id_].call is None for id_ in self.open)
 
     def policy_for(self, proposal: Proposal) -> Policy:
-        """Return the policy that decides a proposal.
-
-        Calls of tools have a policy of their own. After a queue's rules have changed, a proposal has the policy of the
-        rules that it is voted on under.
-        """
-        if proposal.changeset.notes and proposal.changeset.noted and proposal.electorate is not None:
+        """Return the policy that decides a proposal: the run's own, except for notes, calls of tools and old rules."""
+        sends_note = proposal.changeset.notes and proposal.changeset.noted  # and does not only take one back
+        if sends_note and proposal.electorate is not None:
             return without_agents(self.policy, proposal.electorate)  # the node's own agent has no vote on a note
+        is_tool_call = proposal.call is not None
         if not self.earlier_rules:
-            return self.policy if proposal.call is None else self.tools.vote_on(proposal)
-        # `earlier_rules` has the rules of a queue that were replaced, and a proposal may still be voted on under those.
+            return self.tools.vote_on(proposal) if is_tool_call else self.policy
+        # This is a queue whose rules were replaced, and a proposal may still be voted on under the earlier ones.
         rules = self.rules_under(proposal)
-        if proposal.call is None:
+        if not is_tool_call:
             return rules.policy
+        # A call that was opened before the policy for tools changed keeps the policy of that time.
         return self.tools.earlier_votes.get(proposal.id) or ToolVote(rules.tool_policy)
 
     @property
@@ -397,29 +396,34 @@ class RunState(NamedTuple):
             return None
         if self.study is not None:
             return None if self.study.ended else self.study.deadline
-        # Retries, moves between workers, and the deadlines of open questions.
-        times = [*self.dues.values(), *(moving.due for moving in self.moves.values())]
-        times += self._asked().dues
+        times = list(self.dues.values())  # retries
+        times += [move.due for move in self.moves.values()]  # moves of nodes to other workers
+        times += self._asked().dues  # deadlines of open questions
         if self.queue is not None:
-            times += [failure.due for failure in self.queue.unloadable.values() if failure.due is not None]
-            if self.queue.outage is not None and self.queue.outage.due is not None:
-                times.append(self.queue.outage.due)
-            if self.queue.polls.due is not None and self.status is RunStatus.RUNNING:
-                times.append(self.queue.polls.due)
-            has_source = self.queue.terms.source in self.dag
-            deadline = self.queue.next_deadline(has_source=has_source, may_poll=self.status is RunStatus.RUNNING)
-            if deadline is not None:
-                times.append(deadline)
-        # The ends of agents' holds, of the budget's day and of its seconds, and then the deadlines of votes.
-        times += [due for due in map(self.due_of, self.holds) if due is not None]
+            times += self._queue_dues(self.queue)
+        times += [due for due in map(self.due_of, self.holds) if due is not None]  # ends of agents' holds
         if self.day is not None:
-            times.append(self.day.ends_at)
+            times.append(self.day.ends_at)  # the renewal of a daily budget
         if self.budget is not None and self.budget.seconds is not None and self.since is not None and self.limited:
-            times.append(self.since + self.budget.seconds - self.ran)
-        for proposal in map(self.proposals.__getitem__, self.timed):
+            times.append(self.since + self.budget.seconds - self.ran)  # when the budget's time is used up
+        for id_ in self.timed:  # deadlines of votes
+            proposal = self.proposals[id_]
             if proposal.state is ProposalState.OPEN and proposal.electorate and not self.is_suspended(proposal):
                 times += self._deadline(proposal, proposal.electorate, now)
         return min(times, default=None)
+
+    def _queue_dues(self, queue: QueueState) -> list[float]:
+        """Return the times at which something is due in a queue."""
+        # Workers that could not load a version try again.
+        times = [failure.due for failure in queue.unloadable.values()]
+        if queue.outage is not None:  # while all cases fail, one case is tried from time to time
+            times.append(queue.outage.due)
+        may_poll = self.status is RunStatus.RUNNING
+        if may_poll:
+            times.append(queue.polls.due)
+        # The first deadline of a case that waits for a message.
+        times.append(queue.next_deadline(has_source=queue.terms.source in self.dag, may_poll=may_poll))
+        return [due for due in times if due is not None]
 
     def _deadline(self, proposal: Proposal, electorate: Electorate, now: float) -> list[float]:
         """The next deadline of an open proposal; a deadline that has passed counts until it is handled."""

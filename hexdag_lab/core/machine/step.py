@@ -39,19 +39,20 @@ class Step:
         self,
         state: RunState,
         at: float,
-        least: float = 0.0,
+        earliest: float = 0.0,
         sign: Sign = unsigned,
-        takes: TakesParams = without_catalog,
+        takes_params: TakesParams = without_catalog,
     ) -> None:
-        # `at` is the message's time, and `least` the earliest time that the events may have. `sign` signs a value with
-        # the lab's key, and `takes` checks parameters against the catalog, since the pure core has neither of the two.
-        # The times in a journal never go back, even if a message's clock does.
-        self.state, self.at, self.sign = state, max(at, state.at, least), sign
-        self.takes = takes
+        """Begin a step for a message of the time `at`. No event of the step gets a time before `earliest`."""
+        self.state = state
+        #: the time of the step's events. The times in a journal never go back, even if a message's clock does
+        self.at = max(at, state.at, earliest)
         self.happened = at if self.at - at >= LATE else None  #: the message's own time, if the message came late
+        self.sign = sign
+        self.takes_params = takes_params
         self.events: list[ev.AnyEvent] = []
         self.effects: list[ef.Effect] = []
-        self.short = False  #: the next submissions exceed the budget
+        self.exceeds_budget = False  #: set when the budget cannot pay for the next node
 
     def emit(self, kind: Callable[..., ev.AnyEvent], **fields: Any) -> None:
         event = kind(seq=self.state.seq + 1, at=self.at, happened=self.happened, **fields)

@@ -3,11 +3,15 @@
 `plan` compares each changed node and edge with the state of the node in the run. By default, a change that would lose
 work or alter finished nodes is refused. The change can allow it with `running=` and `finished=`. Each refusal names the
 node, the rule and the fix.
+
+A node is *at work* if it runs or is suspended. To *restart* a node is to interrupt that attempt and begin another. To
+*rerun* a node is to run it again after it has ended. Either way the node is *reopened*, and the work below it is
+outdated. A change's *handling* of a node is its `running=` and `finished=`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 
 from hexdag_lab.core.base.frozen import FrozenDict
@@ -43,31 +47,36 @@ class Plan:
     rerun: tuple[str, ...] = ()
     losses: tuple[tuple[str, int], ...] = ()
     refusals: tuple[Refusal, ...] = ()
-    reopened: tuple[str, ...] = ()  #: see `reopened_for`
+    reopened: tuple[str, ...] = ()  #: see `implied_reruns_of`
 
 
-def reopened_for(changeset: Changeset, look: RecordOf) -> tuple[str, ...]:
-    """Return the nodes that start again for a change, although its `running=` and `finished=` do not say so.
-
-    - A node that only gets further inputs from an agent, if it has finished or runs again.
-    - A node with `finished="rerun"` that runs again by now, as after another change of the same kind.
-    """
+def implied_reruns_of(changeset: Changeset, record_of: RecordOf) -> tuple[str, ...]:
+    """Return the nodes that a change starts again, although its `running=` and `finished=` do not say so."""
+    rewired_nodes = {down for _, down in changeset.edges}
     names = []
-    for name in sorted({*changeset.changed, *(down for _, down in changeset.edges)}):
-        record = look(name)
+    for name in sorted({*changeset.changed, *rewired_nodes}):
+        record = record_of(name)
         if record is None or name in changeset.results or name in changeset.removed:
             continue
-        runs_again = _at_work(record) and record.had_result
-        handling = changeset.handling.get(name)
-        if handling is None:
-            # A node's first run is only interrupted if the change says so, as the revision of a late proposal does.
-            is_interrupted = runs_again or (_at_work(record) and changeset.intent.interrupts_targets)
-            is_reopened = (is_interrupted or record.state in PASSED) and only_gets_inputs(changeset, name)
-        else:
-            is_reopened = runs_again and (handling.running, handling.finished) == ("refuse", "rerun")
-        if is_reopened:
+        if _is_rerun_implied(changeset, name, record):
             names.append(name)
     return tuple(names)
+
+
+def _is_rerun_implied(changeset: Changeset, name: str, record: NodeRecord) -> bool:
+    """Return whether a changed or rewired node starts again, where the change would otherwise be refused."""
+    is_rerunning = _at_work(record) and record.had_result
+    handling = changeset.handling.get(name)
+    if handling is not None:
+        # `finished="rerun"` also covers a node that had finished, and that another change has started again since.
+        return is_rerunning and handling.finished == "rerun" and handling.running == "refuse"
+    # An agent that gives a node a further input, such as `new_search -> summary`, wants the node to use it.
+    if not only_gets_inputs(changeset, name):
+        return False
+    if record.state in PASSED or is_rerunning:
+        return True
+    # A node's first run is only interrupted if the change says so, as the revision of a late proposal does.
+    return _at_work(record) and changeset.intent.interrupts_targets
 
 
 def only_gets_inputs(changeset: Changeset, name: str) -> bool:
@@ -79,15 +88,18 @@ def only_gets_inputs(changeset: Changeset, name: str) -> bool:
     return are_new and any(edge.new is not None and edge.new.param is not None for edge in edges)
 
 
-def plan(old: Dag, new: Dag, changeset: Changeset, look: RecordOf, cleanups: Iterable[str] = ()) -> Plan:
+def plan(old: Dag, new: Dag, changeset: Changeset, record_of: RecordOf, cleanups: Iterable[str] = ()) -> Plan:
     """Return what `changeset`, which turns the graph `old` into `new`, does to the work in progress.
 
-    `look(name)` returns a node's record. `cleanups` has the names of the run's clean-up nodes.
+    `record_of(name)` returns a node's record in the run. `cleanups` has the run's clean-up nodes (`always=True`).
     """
-    if implied_reruns := reopened_for(changeset, look):
-        handlings = {**changeset.handling, **dict.fromkeys(implied_reruns, Handling("restart", "rerun"))}
+    # Some nodes start again without the change saying so. Plan them as if it did.
+    if implied_reruns := implied_reruns_of(changeset, record_of):
+        handlings = dict(changeset.handling)
+        for name in implied_reruns:
+            handlings[name] = Handling(running="restart", finished="rerun")
         changeset = replace(changeset, handling=FrozenDict(handlings))
-    planner = _Planner(new, changeset, look)
+    planner = _Planner(new, changeset, record_of)
     # The order matters: notes and dependents are planned from what the steps before them have reopened.
     planner.plan_nodes()
     planner.plan_edges()
@@ -101,14 +113,14 @@ def plan(old: Dag, new: Dag, changeset: Changeset, look: RecordOf, cleanups: Ite
 class _Planner:
     """A `Plan` in the making, with one method for each part of a changeset."""
 
-    def __init__(self, new: Dag, changeset: Changeset, look: RecordOf) -> None:
+    def __init__(self, new: Dag, changeset: Changeset, record_of: RecordOf) -> None:
         self.new = new
         self.changeset = changeset
-        self.look = look
-        self.start = set(changeset.added)
-        self.restart: set[str] = set()
-        self.cancel: set[str] = set()
-        self.rerun: set[str] = set()
+        self.record_of = record_of
+        self.start = set(changeset.added)  #: new or changed nodes that have not begun
+        self.restart: set[str] = set()  #: nodes whose attempt is interrupted for a new one
+        self.cancel: set[str] = set()  #: nodes that stop or never begin, because they are removed or get a result
+        self.rerun: set[str] = set()  #: nodes that have ended, and run again
         self.reopened: set[str] = set()  #: nodes that lose their work, so that the nodes below them are outdated
         self.refusals: list[Refusal] = []
 
@@ -121,35 +133,52 @@ class _Planner:
         self.reopened.add(name)
 
     def plan_nodes(self) -> None:
-        """Plan each changed or removed node by its state, and by the change's `running=` and `finished=`."""
+        """Plan each changed or removed node, except those that get a result or lose it: see `plan_results`."""
         changeset = self.changeset
-        for name in (*changeset.changed, *changeset.removed):
-            if name in changeset.results:  # `plan_results` deals with it
-                continue
-            record = self.look(name)
-            is_removed = name in changeset.removed
-            handling = changeset.handling.get(name, _DEFAULT_HANDLING)
-            if record is None or record.state in _NOT_BEGUN:
-                (self.cancel if is_removed else self.start).add(name)
-            elif _at_work(record):
-                if handling.running == "refuse":
-                    self.refusals.append(_running(name, is_removed))
-                elif handling.running == "restart":
-                    (self.cancel if is_removed else self.restart).add(name)
-                    self.reopened.add(name)
-            elif _failed(record):  # a failed node has no work to lose, so it needs no permission
-                if not is_removed:
-                    self._rerun(name)
-            elif handling.finished == "refuse":
-                self.refusals.append(_finished(name, is_removed))
-            elif handling.finished == "rerun" and not is_removed:
-                self._rerun(name)
+        for name in changeset.changed:
+            if name not in changeset.results:
+                self._plan_changed_node(name)
+        for name in changeset.removed:
+            if name not in changeset.results:
+                self._plan_removed_node(name)
+
+    def _plan_changed_node(self, name: str) -> None:
+        """Plan a node that gets a new spec. With "finish_old", "keep" or "stale", nothing happens to its work."""
+        record = self.record_of(name)
+        handling = self.changeset.handling.get(name, _DEFAULT_HANDLING)
+        if record is None or record.state in _NOT_BEGUN:
+            self.start.add(name)
+        elif _at_work(record):
+            if handling.running == "refuse":
+                self.refusals.append(_running(name, removed=False))
+            elif handling.running == "restart":
+                self._restart(name)
+        elif _failed(record) or handling.finished == "rerun":  # a failed node has no work to lose
+            self._rerun(name)
+        elif handling.finished == "refuse":
+            self.refusals.append(_finished(name, removed=False))
+
+    def _plan_removed_node(self, name: str) -> None:
+        """Plan a node that leaves the graph. A failed node has no work to lose, so it needs no permission."""
+        record = self.record_of(name)
+        handling = self.changeset.handling.get(name, _DEFAULT_HANDLING)
+        if record is None or record.state in _NOT_BEGUN:
+            self.cancel.add(name)
+        elif _at_work(record):
+            if handling.running == "refuse":
+                self.refusals.append(_running(name, removed=True))
+            elif handling.running == "restart":
+                self.cancel.add(name)
+                self.reopened.add(name)
+        elif not _failed(record) and handling.finished == "refuse":
+            self.refusals.append(_finished(name, removed=True))
 
     def plan_edges(self) -> None:
         """Start each node again whose inputs change, if the node has failed or the change allows that."""
         changeset = self.changeset
-        for _, name in changeset.edges:
-            record = self.look(name)
+        for _upstream, name in changeset.edges:
+            record = self.record_of(name)
+            # New and removed nodes are planned already, and `plan_results` has the nodes whose result changes.
             if record is None or name not in self.new or name in changeset.results:
                 continue
             handling = changeset.handling.get(name, _DEFAULT_HANDLING)
@@ -160,51 +189,65 @@ class _Planner:
 
     def plan_results(self) -> None:
         """Plan the nodes whose result the change sets or discards, and the nodes directly below them."""
-        for name, outcome in self.changeset.results.items():
-            record = self.look(name)
-            if outcome is not None:  # the change sets the result, so a running attempt is of no use
+        for name, new_result in self.changeset.results.items():
+            record = self.record_of(name)
+            if new_result is not None:  # the change sets the result, so a running attempt is of no use
                 if _at_work(record):
                     self.cancel.add(name)
-            elif record is not None and record.state in SETTLED and record.state is not NodeState.BLOCKED:
+            # None asks for a rerun, which only a node that has ended can have. A blocked node has never run.
+            elif _is_settled(record) and not is_blocked(record):
                 self.rerun.add(name)
             else:
                 self.refusals.append(_not_settled(name, record))
-            if name not in self.new:
-                continue
-            for dependent in self.new.dependents(name):
-                dependent_record = self.look(dependent)
-                if _at_work(dependent_record):  # its work rests on the result that is replaced
-                    self._restart(dependent)
-                # It has failed, or was skipped for want of this input, and may succeed with the new result.
-                elif _lacked_input(dependent_record):
-                    self.reopened.add(dependent)
-                    if dependent not in self.changeset.results:
-                        self.rerun.add(dependent)
+            if name in self.new:
+                self._plan_below_new_result(name)
+
+    def _plan_below_new_result(self, name: str) -> None:
+        """Plan the direct dependents of a node that gets another result. Those that have succeeded keep theirs."""
+        for dependent in self.new.dependents(name):
+            record = self.record_of(dependent)
+            if _at_work(record):  # its work rests on the result that is replaced
+                self._restart(dependent)
+            elif _lacked_input(record):  # it has failed or was skipped, and may succeed with the new result
+                self.reopened.add(dependent)
+                if dependent not in self.changeset.results:  # otherwise the change itself says what it gets
+                    self.rerun.add(dependent)
 
     def plan_notes(self) -> None:
         """Start each node again that has to read its changed notes. Refuse a note that its node would never read."""
         changeset = self.changeset
-        for name in changeset.notes.keys() - changeset.results.keys() - self.reopened - self.cancel:
-            record = self.look(name)
-            if record is None or name not in self.new:
+        unplanned_nodes = changeset.notes.keys() - changeset.results.keys() - self.reopened - self.cancel
+        for name in unplanned_nodes:
+            record = self.record_of(name)
+            if record is None or name not in self.new:  # the node is new, or is removed
                 continue
             spec = self.new.nodes[name]
-            if name in changeset.noted and (refusal := why_no_note(name, record, spec.agent)) is not None:
+            gets_new_note = name in changeset.noted  # otherwise a note is only taken back or restored
+            if gets_new_note and (refusal := why_no_note(name, record, spec.agent)) is not None:
                 self.refusals.append(refusal)
             elif _starts_again(record, changeset.notes[name], is_map=spec.each is not None):
-                (self.restart if _at_work(record) else self.rerun).add(name)
-                self.reopened.add(name)
+                if _at_work(record):
+                    self._restart(name)
+                else:
+                    self._rerun(name)
 
     def plan_dependents(self, cleanups: Iterable[str]) -> None:
         """Start the nodes again that are below reopened nodes, and the nodes whose work a clean-up has undone."""
-        look = self.look
-        set_results = {name for name, outcome in self.changeset.results.items() if outcome is not None}
-        for name in _stale(self.new, self.reopened, look, set_results):
-            (self.rerun if _finished_state(look(name)) else self.restart).add(name)
-            self.reopened.add(name)
+        # A node that gets its result from the change does not run, whatever happens above it.
+        nodes_with_set_result = {name for name, result in self.changeset.results.items() if result is not None}
+        outdated_nodes = _outdated_nodes(self.new, self.reopened, self.record_of, nodes_with_set_result)
+        self._start_again(outdated_nodes)
+        self.reopened |= outdated_nodes
         starting_nodes = self.start | self.restart | self.rerun
-        for name in brought_back(self.new, starting_nodes, look, cleanups) - set_results:
-            (self.rerun if _finished_state(look(name)) else self.restart).add(name)
+        repeated_nodes = _repeats_for_cleanup(self.new, starting_nodes, self.record_of, cleanups)
+        self._start_again(repeated_nodes - nodes_with_set_result)
+
+    def _start_again(self, names: Iterable[str]) -> None:
+        for name in names:
+            if _is_settled(self.record_of(name)):
+                self.rerun.add(name)
+            else:
+                self.restart.add(name)
 
     def plan_checkpoints(self, old: Dag) -> None:
         """Restart each node that would continue from a checkpoint made with other code, parameters or inputs.
@@ -221,7 +264,7 @@ class _Planner:
             readers = {name for name, entry in new.entries.items() if taken_by_parameter(entry, changeset.inputs)}
             outdated_nodes.update(readers)
         for name in outdated_nodes - changeset.results.keys():
-            if name in new and _waits_with_checkpoint(self.look(name)):
+            if name in new and _waits_with_checkpoint(self.record_of(name)):
                 self.start.discard(name)
                 self.restart.add(name)
 
@@ -229,20 +272,20 @@ class _Planner:
         """Return the plan, with the attempts that are lost, and with a refusal for each input that cannot change."""
         # A node may get other inputs if it starts afresh, or if the change sets or discards its result.
         rewirable_nodes = self.reopened | self.start | self.changeset.results.keys()
-        refusals = self.refusals + _edge_refusals(self.changeset, self.new, self.look, rewirable_nodes)
-        losses = []
+        refusals = self.refusals + _edge_refusals(self.changeset, self.new, self.record_of, rewirable_nodes)
+        losses = []  # each attempt whose work is lost, as (node, number of its submission)
         for name in self.restart | self.cancel | self.rerun:
-            record = self.look(name)
+            record = self.record_of(name)
             if record and _has_started(record) and not _failed(record):
                 losses.append((name, record.fence))
         return Plan(
-            tuple(sorted(self.start)),
-            tuple(sorted(self.restart)),
-            tuple(sorted(self.cancel)),
-            tuple(sorted(self.rerun)),
-            tuple(sorted(losses)),
-            tuple(refusals),
-            implied_reruns,
+            start=tuple(sorted(self.start)),
+            restart=tuple(sorted(self.restart)),
+            cancel=tuple(sorted(self.cancel)),
+            rerun=tuple(sorted(self.rerun)),
+            losses=tuple(sorted(losses)),
+            refusals=tuple(refusals),
+            reopened=implied_reruns,
         )
 
 
@@ -269,8 +312,8 @@ def _starts_again(record: NodeRecord, change: NoteChange, *, is_map: bool) -> bo
     return record.state in (NodeState.SUCCEEDED, NodeState.FAILED) or (record.declined and record.notes.own.reached > 0)
 
 
-def _has_started(record: NodeRecord) -> bool:
-    return record.state in (NodeState.RUNNING, NodeState.SUSPENDED, *PASSED, NodeState.FAILED)
+def _has_started(record: NodeRecord | None) -> bool:
+    return record is not None and record.state in (NodeState.RUNNING, NodeState.SUSPENDED, *PASSED, NodeState.FAILED)
 
 
 def _waits_with_checkpoint(record: NodeRecord | None) -> bool:
@@ -299,34 +342,35 @@ def _not_settled(name: str, record: NodeRecord | None) -> Refusal:
     return Refusal(name, "not-run", f"{name} has not run yet", "it runs when its turn comes")
 
 
-def _finished_state(record: NodeRecord | None) -> bool:
+def _is_settled(record: NodeRecord | None) -> bool:
     return record is not None and record.state in SETTLED
 
 
-def _stale(new: Dag, reopened: set[str], look: RecordOf, set_results: set[str]) -> set[str]:
+def _outdated_nodes(new: Dag, reopened: set[str], record_of: RecordOf, nodes_with_set_result: set[str]) -> set[str]:
     """Return the started nodes below the reopened ones, since their inputs are no longer valid.
 
     A result that a person or the change itself has set stays, and so does whatever depends on that result alone.
     """
     roots = [name for name in reopened if name in new]
     dependents = new.below(*roots) - reopened
-    if fixed_nodes := {name for name in dependents if name in set_results or is_set_by_hand(look(name))}:
+    fixed_nodes = {name for name in dependents if name in nodes_with_set_result or is_set_by_hand(record_of(name))}
+    if fixed_nodes:
         dependents = new.below(*roots, without=fixed_nodes) - reopened
-    return {n for n in dependents if (record := look(n)) is not None and _has_started(record)}
+    return {name for name in dependents if _has_started(record_of(name))}
 
 
-def _edge_refusals(changeset: Changeset, new: Dag, look: RecordOf, rewirable_nodes: set[str]) -> list[Refusal]:
-    """Return a refusal for each changed edge into a running or finished node, unless the change handles that node."""
+def _edge_refusals(changeset: Changeset, new: Dag, record_of: RecordOf, rewirable_nodes: set[str]) -> list[Refusal]:
+    """Return a refusal for each changed edge into a running or finished node, except into `rewirable_nodes`."""
     refusals = []
     for (up, down), change in changeset.edges.items():
-        record = look(down)
-        if down not in new or down in rewirable_nodes or record is None or not _has_started(record):
+        record = record_of(down)
+        if down not in new or down in rewirable_nodes or not _has_started(record):
             continue
         if change.new is None and up not in new:
-            continue  # the upstream is removed, and `plan` has checked that
-        if changeset.handling.get(down, Handling()).finished == "stale":
-            continue  # its result is known to be made from other inputs
-        verb = "runs" if record.state in (NodeState.RUNNING, NodeState.SUSPENDED) else "has finished"
+            continue  # the upstream is removed, which `plan_nodes` has allowed or refused
+        if changeset.handling.get(down, _DEFAULT_HANDLING).finished == "stale":
+            continue  # the change asks to keep the result, although the inputs change
+        verb = "runs" if _at_work(record) else "has finished"
         refusals.append(
             Refusal(
                 down,
@@ -351,48 +395,56 @@ def _finished(name: str, removed: bool) -> Refusal:
     return Refusal(name, "finished", f"{name} has finished", fix)
 
 
-# -- What has to run again because it was cleaned up: see `brought_back`.
+# -- What has to run again because it was cleaned up
 
 RecordOf = Callable[[str], NodeRecord | None]
 
 
-def brought_back(dag: Dag, starting_nodes: Iterable[str], look: RecordOf, cleanups: Iterable[str]) -> set[str]:
-    """Return the further nodes that have to run again because of clean-up, if `starting_nodes` run now.
+def _repeats_for_cleanup(dag: Dag, starting_nodes: set[str], record_of: RecordOf, cleanups: Iterable[str]) -> set[str]:
+    """Return the further nodes that must run again with `starting_nodes`, because a clean-up node has already begun.
 
-    `cleanups` has all clean-up nodes of the graph. A clean-up that has begun below a starting node follows that node
-    once more. An ancestor with `effects=True` runs again if its clean-up has begun, because what the ancestor made is
-    gone. So does a node that passes such an ancestor's result on, because it may hold what is gone.
+    Take `start_db -> query -> stop_db`, where `start_db` has `effects=True` and `stop_db` is a clean-up node. If
+    `query` runs again after `stop_db`, the database is gone. So `start_db` runs again first, and `stop_db` afterwards.
     """
-    cleanups = {name for name in cleanups if name in dag and _has_begun(look(name))}
-    if not cleanups:
+    begun_cleanups = [name for name in cleanups if name in dag and _has_begun(record_of(name))]
+    if not begun_cleanups:
         return set()
-    ancestors_of = {name: dag.above(name) for name in cleanups}
-    undone_nodes = {
-        up
-        for ancestors in ancestors_of.values()
-        for up in ancestors
-        if dag.entries[up].spec.effects and _has_result(look(up))
+    ancestors_of = {cleanup: dag.above(cleanup) for cleanup in begun_cleanups}
+    # A clean-up undoes the side effects of the finished nodes above it.
+    undone_by = {
+        cleanup: {name for name in ancestors if dag.entries[name].spec.effects and _has_result(record_of(name))}
+        for cleanup, ancestors in ancestors_of.items()
     }
     starting_nodes = {name for name in starting_nodes if name in dag}
     # Blocked nodes below the starting ones will now get to run too.
-    starting_nodes |= {name for name in dag.below(*starting_nodes) if is_blocked(look(name))}
-    repeated_nodes, todo = set[str](), sorted(starting_nodes)
-    while todo:
-        node = todo.pop()
-        ancestors, upstreams = dag.above(node), dag.dependencies(node)
-        # The ancestors whose effects were undone by a clean-up that is not itself above this node.
-        undone_ancestors = {
-            up for name in cleanups - ancestors - {node} for up in undone_nodes & ancestors & ancestors_of[name]
-        }
-        # Go up one level: to those ancestors, or to the upstreams that lead to them.
-        needed_nodes = undone_ancestors & upstreams
-        needed_nodes |= {
-            up for up in upstreams if _has_result(look(up)) and dag.above(up) & (undone_ancestors - upstreams)
-        }
-        todo += sorted(needed_nodes - repeated_nodes - starting_nodes)
-        repeated_nodes |= needed_nodes
-    repeated_nodes |= {name for name in cleanups if ancestors_of[name] & (starting_nodes | repeated_nodes)}
-    return repeated_nodes - starting_nodes
+    starting_nodes |= {name for name in dag.below(*starting_nodes) if is_blocked(record_of(name))}
+    # Walk up from the starting nodes, and collect the upstreams that they need again.
+    nodes_to_run = set(starting_nodes)
+    pending_nodes = sorted(starting_nodes)
+    while pending_nodes:
+        upstreams = _upstreams_to_repeat(dag, pending_nodes.pop(), undone_by, record_of)
+        pending_nodes += sorted(upstreams - nodes_to_run)
+        nodes_to_run |= upstreams
+    # Each clean-up below a node that runs has to follow that node once more.
+    repeated_cleanups = {cleanup for cleanup in begun_cleanups if ancestors_of[cleanup] & nodes_to_run}
+    return (nodes_to_run | repeated_cleanups) - starting_nodes
+
+
+def _upstreams_to_repeat(dag: Dag, node: str, undone_by: Mapping[str, set[str]], record_of: RecordOf) -> set[str]:
+    """Return the direct upstreams that must run again before `node` can, because a clean-up has undone their work.
+
+    `undone_by` has, for each clean-up that has begun, the nodes whose side effects it undoes.
+    """
+    ancestors, upstreams = dag.above(node), dag.dependencies(node)
+    undone_ancestors: set[str] = set()
+    for cleanup, undone_nodes in undone_by.items():
+        # A node that is this clean-up, or comes after it, does not expect the effects to be there.
+        if cleanup != node and cleanup not in ancestors:
+            undone_ancestors |= undone_nodes & ancestors
+    # An upstream that leads to an undone node further up runs again too, since its result may hold what is gone.
+    undone_further_up = undone_ancestors - upstreams
+    leading_upstreams = {up for up in upstreams if _has_result(record_of(up)) and dag.above(up) & undone_further_up}
+    return (undone_ancestors & upstreams) | leading_upstreams
 
 
 def _has_begun(record: NodeRecord | None) -> bool:

@@ -51,7 +51,7 @@ def watch(step: Step) -> None:
         return
     if state.status is not RunStatus.RUNNING or not state.limited:
         return
-    is_short = step.short or bool(state.ledger.refused) or lacks_money_to_begin(state)
+    is_short = step.exceeds_budget or bool(state.ledger.refused) or lacks_money_to_begin(state)
     lacks = _lacks(state, state.budget, step.at, is_short)
     if lacks.empty:
         return

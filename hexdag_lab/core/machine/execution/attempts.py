@@ -1,7 +1,11 @@
 """Decisions about attempts: which nodes to submit, and what the pool's reports mean.
 
-A report counts only for the current attempt (the fence) of a node that is still in the graph. Any other report is stale
-and changes nothing. Submissions that relied on a failed attempt are taken back with it.
+To *submit* a node is to hand a `Task` for it to the *pool*, the run's workers. The pool runs `slots` attempts at once,
+and takes `lookahead` more, so that a free worker need not wait for the leader. A node may even be *chained*: submitted
+before its upstreams have finished, so that the pool passes their results on. `unmet` counts such upstreams.
+
+Each submission of a node has a higher number, its *fence*. A report counts only for the latest fence of a node that is
+still in the graph. Any other report changes nothing. Submissions that relied on a failed attempt are taken back.
 """
 
 from __future__ import annotations
@@ -51,48 +55,58 @@ from .readiness import current_wave
 #: None, which clean-up gets where there is no result
 NOTHING = ValueRef("json", 4, sha256(b"null").hexdigest(), b"null")
 POLL_TIMEOUT = 300.0  #: seconds, by default. A source that hangs would otherwise end all polls, unnoticed
-_RESULT = ("fence", "seconds", "result", "worker", "preview", "files", "output")  #: in the order of `RunState.held`
+_NOTHING_TAKEN = Taken()
+#: what a success reports, in the order of the tuples in `RunState.held`
+_RESULT_FIELDS = ("fence", "seconds", "result", "worker", "preview", "files", "output")
 
 
 def dispatch(step: Step, message: ms.Dispatch) -> None:
-    """Submit nodes, as far as the pool's slots and lookahead allow, and finish the run if nothing is left to do."""
+    """Submit as many nodes as the pool has room for, and let the run rest if nothing is left to do."""
     # Results that were only in the memory of lost workers are computed again, if they are still needed.
     if step.state.lost and step.state.status is RunStatus.RUNNING:
-        make_again(step, needed(step.state, lost_results(step.state)))
-    _complete_waves(step)
+        needed_nodes = needed(step.state, lost_results(step.state))
+        make_again(step, needed_nodes)
+    _record_completed_waves(step)
     if step.state.status is RunStatus.RUNNING:
         _submit(step)
-    if not _complete(step.state):
+    if not _has_nothing_to_do(step.state):
         return
-    # A run with a `done_when` does not succeed before that function has seen its results.
-    if may_meet_goal(step.state) and follow_goal(step):
-        return
-    by = step.state.ending.by if step.state.ending else ""
-    step.emit(ev.RunFinished, status=outcome(step.state), by=by)
+    # A run with a `done_when` stays awake until that function has answered, and while agents work on an unmet goal.
+    if may_meet_goal(step.state):
+        must_stay_awake = follow_goal(step)
+        if must_stay_awake:
+            return
+    ended_by = step.state.ending.by if step.state.ending else ""  # set if somebody has ended the run early
+    step.emit(ev.RunFinished, status=final_status(step.state), by=ended_by)
 
 
 def may_meet_goal(state: RunState) -> bool:
     """Whether a run whose nodes are all settled has a `done_when`, and no failure."""
-    return state.discussion.done_when is not None and state.ending is None and outcome(state) is RunStatus.SUCCEEDED
+    return (
+        state.discussion.done_when is not None and state.ending is None and final_status(state) is RunStatus.SUCCEEDED
+    )
 
 
 def awaits_goal_check(state: RunState) -> bool:
     """Whether the run waits for nothing but the answer of its `done_when`."""
-    return _complete(state) and may_meet_goal(state) and needs_call(state)
+    return _has_nothing_to_do(state) and may_meet_goal(state) and needs_call(state)
 
 
-def outcome(state: RunState) -> RunStatus:
-    """Return the status of a run whose nodes are all settled. A failure that is excused does not count."""
-    if state.ending is not None:
+def final_status(state: RunState) -> RunStatus:
+    """Return the status with which a run rests when it has no node left to run."""
+    if state.ending is not None:  # it was ended early, and only its clean-up nodes had still to run
         return state.ending.status
-    faults = {record.state for record in state.nodes.values() if record.state in FAULTS and not record.excused}
+    # The failure of an optional node is excused.
+    bad_states = {record.state for record in state.nodes.values() if record.state in FAULTS and not record.excused}
     # A run also fails if it has a goal, but has got no plan for it.
-    if NodeState.FAILED in faults or state.lacks_plan:
+    if NodeState.FAILED in bad_states or state.lacks_plan:
         return RunStatus.FAILED
-    return RunStatus.CANCELLED if faults else RunStatus.SUCCEEDED
+    if bad_states:  # nodes were cancelled, or are blocked by cancelled ones
+        return RunStatus.CANCELLED
+    return RunStatus.SUCCEEDED
 
 
-def _complete_waves(step: Step) -> None:
+def _record_completed_waves(step: Step) -> None:
     """Report the waves that are newly done; a change can open one again."""
     if step.state.schedule != "waves" or step.state.resting:
         return
@@ -102,107 +116,117 @@ def _complete_waves(step: Step) -> None:
 
 
 def _submit(step: Step) -> None:
-    """Submits queued nodes until the pool's slots and its lookahead are full, or a cache lookup must answer first."""
+    """Submit queued nodes until the pool is full, no node can go, or the cache has to answer first."""
+    slots, lookahead = step.state.slots, step.state.lookahead
     # Refill in larger portions: while the pool has work beyond its slots, half of the lookahead may run down first.
-    if step.state.at_work > max(step.state.slots, step.state.slots + step.state.lookahead // 2 - 1):
+    refill_at = slots + max(0, lookahead // 2 - 1)
+    if step.state.at_work > refill_at:
         return
     tasks: list[Task] = []
     remaining_budget = purse(step.state)
     last_wave = current_wave(step.state) if step.state.schedule == "waves" else None
-    while (room := step.state.slots + step.state.lookahead - step.state.at_work) > 0:
+    # Submitting a portion may queue its dependents, which the next round can chain to it.
+    while (room := slots + lookahead - step.state.at_work) > 0:
         portion = _take_portion(step, room, remaining_budget, last_wave)
-        # No node could be taken from the queues.
-        if portion.taken == Taken():
+        if portion.taken == _NOTHING_TAKEN:
             break
-        # Record why these nodes cannot reuse a cached result.
-        if portion.missed:
-            step.emit(ev.ResultsMissed, why=FrozenDict(portion.missed))
-        step.emit(ev.AttemptsSubmitted, nodes=tuple(portion.batch.items()), **portion.taken._asdict())
-        tasks += [_first_task(step, name) for name in portion.batch]
-        if portion.claimed:  # the runtime takes the leases, and reports them
-            step.emit(ev.LeasesClaimed, nodes=tuple(portion.claimed.items()))
-        if portion.sought:  # the answers come as a message, and with it the next portion
-            step.emit(ev.ResultsSought, nodes=tuple(portion.sought.items()))
-            first_keys = tuple(first_key(step.state, name) for name in portion.sought)
-            step.act(ef.LookUp(tuple(portion.sought.items()), first_keys))
-            break
+        if portion.cache_misses:
+            step.emit(ev.ResultsMissed, why=FrozenDict(portion.cache_misses))
+        step.emit(ev.AttemptsSubmitted, nodes=tuple(portion.fences.items()), **portion.taken._asdict())
+        tasks += [_first_task(step, name) for name in portion.fences]
+        if portion.leases:  # the runtime takes the leases, and reports them
+            step.emit(ev.LeasesClaimed, nodes=tuple(portion.leases.items()))
+        if portion.cache_keys:
+            _ask_cache(step, portion.cache_keys)
+            break  # the answers come as a message, and with it the next portion
     if tasks:
         step.act(ef.Submit(tuple(tasks)))
 
 
-class _Portion(NamedTuple):
-    """The nodes that leave the queue: name -> fence of submissions, name -> key of results to look up, name -> why one
-    was not found, name -> the lease to claim first, and how many nodes came out."""
+def _ask_cache(step: Step, cache_keys: dict[str, str]) -> None:
+    """Record and request a look-up of the results of some nodes, each by its key."""
+    step.emit(ev.ResultsSought, nodes=tuple(cache_keys.items()))
+    first_keys = tuple(first_key(step.state, name) for name in cache_keys)
+    step.act(ef.LookUp(tuple(cache_keys.items()), first_keys))
 
-    batch: dict[str, int]
-    sought: dict[str, str]
-    missed: dict[str, str]
-    claimed: dict[str, str]
-    taken: Taken
+
+class _Portion(NamedTuple):
+    """The nodes that leave the queues together, and what happens to them."""
+
+    fences: dict[str, int]  #: node that is submitted -> its new fence
+    cache_keys: dict[str, str]  #: node whose result is looked up first -> its key
+    cache_misses: dict[str, str]  #: node that is submitted -> why it cannot reuse a cached result
+    leases: dict[str, str]  #: node with `exclusive=` -> the lease that it has to claim first
+    taken: Taken  #: how many entries came out of each queue
 
 
 def _take_portion(step: Step, room: int, remaining_budget: Purse | None, last_wave: int | None) -> _Portion:
-    """Take nodes from the queue until `room` of them can be submitted, and return what happens to each node.
+    """Take nodes from the queues until `room` of them can be submitted, and return what happens to each node.
 
-    A node that first needs a look-up in the cache or a lease also leaves the queue, as does a node that may not go yet.
-    These nodes are queued again when they can go. The first node that `remaining_budget` cannot pay for stays in the
-    queue, ends the portion, and sets `step.short`.
+    A node that cannot go yet leaves its queue too, and is queued again when it can. Only a node that the budget cannot
+    pay for stays in its queue, and ends the portion.
     """
+    state = step.state
     fences: dict[str, int] = {}
     cache_keys: dict[str, str] = {}
     cache_misses: dict[str, str] = {}
     leases: dict[str, str] = {}
-    queue = CandidateQueue(step.state, last_wave)
-    held_nodes = HeldNodes(step.state)
+    queue = CandidateQueue(state, last_wave)
+    held_nodes = HeldNodes(state)
     while len(fences) < room and (head := queue.head()) is not None:
-        (name, lane), is_submitted = head, False
-        is_candidate = (
-            name not in fences
-            and name not in cache_keys
-            and _may_submit(step.state, name, last_wave)
-            and name not in held_nodes
-        )
-        # A changed node may belong to another lane by now.
-        if is_candidate and lane_of(step.state, step.state.dag.entries[name].spec) == lane:
-            record, spec = step.state.nodes[name], step.state.dag.entries[name].spec
-            key, why_missed = to_look_up(step.state, name)
-            # With a key, the cache is asked first, unless that look-up is already under way.
-            if key and key != record.reuse.asked:
-                cache_keys[name] = key
-            elif not key and capable(step.state, spec.requires):
-                # A node with `exclusive=` needs its lease first. `lease` is empty if it is already being claimed.
-                is_free, lease = to_claim(step.state, name)
-                if not is_free:
-                    leases |= {name: lease} if lease else {}
-                # The budget does not limit clean-up nodes (`always`).
-                elif remaining_budget and not spec.always and not remaining_budget.takes(spec, record):
-                    step.short = True
-                    break
-                else:
-                    is_submitted, fences[name] = True, _next_fence(step.state, spec, record)
-                    cache_misses |= {name: why_missed} if why_missed != record.reuse.why else {}
-        queue.take(lane, is_submitted)
+        name, lane = head
+        is_duplicate = name in fences or name in cache_keys  # a node may have been queued twice
+        if is_duplicate or not _may_submit(state, name, lane, last_wave) or name in held_nodes:
+            queue.take(lane, submitted=False)
+            continue
+        record, spec = state.nodes[name], state.dag.entries[name].spec
+        cache_key, why_missed = to_look_up(state, name)
+        has_lease, lease_to_claim = to_claim(state, name)  # only a node with `exclusive=` can lack one
+        if cache_key:
+            if cache_key != record.reuse.asked:  # otherwise that look-up is already under way
+                cache_keys[name] = cache_key
+        elif not capable(state, spec.requires):
+            pass  # it waits for a worker that has what it requires
+        elif not has_lease:
+            if lease_to_claim:  # otherwise the claim is already under way
+                leases[name] = lease_to_claim
+        # `takes` reserves the node's cost if it fits. The budget does not limit clean-up nodes (`always`).
+        elif remaining_budget and not spec.always and not remaining_budget.takes(spec, record):
+            step.exceeds_budget = True
+            break
+        else:
+            fences[name] = _next_fence(state, spec, record)
+            if why_missed != record.reuse.why:  # only a new reason is recorded
+                cache_misses[name] = why_missed
+        queue.take(lane, submitted=name in fences)
     return _Portion(fences, cache_keys, cache_misses, leases, queue.taken)
 
 
-def _may_submit(state: RunState, name: str, last_wave: int | None) -> bool:
-    """Return whether a node that comes out of the queue may be submitted now. If not, it is queued again later."""
+def _may_submit(state: RunState, name: str, lane: str, last_wave: int | None) -> bool:
+    """Return whether a node that comes out of the queue `lane` may be submitted now.
+
+    `last_wave` is the last wave that may run. It is None unless the run has schedule="waves".
+    """
     record = state.nodes.get(name)
     # The node was removed, is already in the pool, has an upstream that is not, or waits for its next retry.
     if record is None or record.submitted or record.unsent or record.due is not None:
         return False
-    # A queue's stage is never submitted as a node: walkers run it for each case.
-    if record.state not in (NodeState.WAITING, NodeState.READY) or is_stage(state, name):
+    if record.state not in (NodeState.WAITING, NodeState.READY):
+        return False
+    if is_stage(state, name):  # a stage runs once for each case of its queue, and never as a node
         return False
     spec = state.dag.entries[name].spec
-    # With lookahead, a node is chained in the pool to upstreams that have not finished, unless that is risky.
-    if record.unmet and (not state.lookahead or _is_gate(state, spec) or _hangs_on_doubt(state, name)):
+    if lane_of(state, spec) != lane:  # the node has changed since it was queued
         return False
-    # With schedule="waves", nothing is chained, and no node of a later wave goes.
-    return last_wave is None or not (record.unmet or state.dag.level(name) > last_wave)
+    if last_wave is not None:
+        return not record.unmet and state.dag.level(name) <= last_wave
+    if not record.unmet:
+        return True
+    # Some upstreams are still in the pool, so the node can only go if it may be chained to them.
+    return bool(state.lookahead) and not _needs_finished_upstreams(state, spec) and not _has_risky_upstream(state, name)
 
 
-def _is_gate(state: RunState, spec: NodeSpec) -> bool:
+def _needs_finished_upstreams(state: RunState, spec: NodeSpec) -> bool:
     """Whether a node goes only when all its upstreams are done: it acts on the world, may have its result already,
     saves items, or would hold a lease, or a place in its lane, that others could use."""
     if spec.each is not None or is_source(state, spec.name):
@@ -210,7 +234,7 @@ def _is_gate(state: RunState, spec: NodeSpec) -> bool:
     return spec.effects or reusable(spec) or spec.exclusive is not None or lane_of(state, spec) != MAIN
 
 
-def _hangs_on_doubt(state: RunState, name: str) -> bool:
+def _has_risky_upstream(state: RunState, name: str) -> bool:
     """Return whether a node has an unfinished upstream to which nothing may be chained in the pool.
 
     An upstream with side effects would be repeated when a worker dies. One that has failed before may fail again, and
@@ -242,53 +266,61 @@ def cut_off(state: RunState, requires: Iterable[str]) -> Reach | None:
 def task_of(state: RunState, name: str) -> Task:
     """Return the `Task` for a node's latest submission: all that a worker needs, since a worker has no state."""
     entry, record = state.dag.entries[name], state.nodes[name]
-    spec, questions = entry.spec, answered(state, name) if record.decisions else ()
-    map_instructions = _each(state, spec, record)
+    spec = entry.spec
+    map_instructions = _map_instructions(state, spec, record)
+    questions = answered(state, name) if record.decisions else ()  # a node that has never waited has asked none
+    is_queue_source = is_source(state, name)
     return Task(
+        # Which attempt it is
         run=state.run,
+        first_fence=state.fence,
         node=name,
         fence=record.fence,
         attempt=record.started + 1,
         version=state.version,
-        sees=record.sees or state.version,
+        sees=record.sees or state.version,  # after a wait for a decision, `ctx.dag` shows the version from before
+        # What it runs
         code=spec.blob or "",
         params=spec.data,
-        inputs=(*_given(state, name), *_upstream_inputs(state, entry)),
-        requires=frozenset(spec.requires),
-        priority=state.ranks.get(name, 0),
-        durable=spec.durable if state.queue is None else True,  # cases need a shared result long after it was made
-        each=map_instructions,
-        timeout=None if map_instructions else _timeout_of(state, spec),
-        is_source=is_source(state, name),
-        group="" if state.queue is None else state.queue.terms.group,
-        flagged=case_retries.flagged_keys(state) if is_source(state, name) else frozenset(),
-        label=spec.code.name,
-        proposer=spec.agent or EXECUTOR,
-        saved=record.saved,
-        decision=record.decision,
-        decisions=record.decisions,
-        worker=record.place,
-        leaves=record.leaves,
+        inputs=(*_run_inputs(state, name), *_upstream_inputs(state, entry)),
         positional=tuple(param.name for param in spec.code.params if param.kind == "positional"),
         collector=spec.code.collector,
+        files=spec.files,
+        each=map_instructions,
+        timeout=None if map_instructions else _timeout_of(state, spec),  # a map's timeout is for each item
+        failure=record.rescue,  # if set, the node's `on_error` runs instead of its function
+        durable=spec.durable if state.queue is None else True,  # cases need a shared result long after it was made
+        calls=_call_settings(state),
+        dry_run=state.dry_run,
+        in_notebook=_has_cells(state.versions),
+        notes=record.notes,
+        # Where and when the pool runs it
+        requires=frozenset(spec.requires),
+        priority=state.ranks.get(name, 0),
+        label=spec.code.name,
+        worker=record.place,  # the worker that it was moved to
+        leaves=record.leaves,  # the worker that it was moved from
+        shares=_may_bundle(spec, record),
+        effects=spec.effects,
+        is_exclusive=spec.exclusive is not None,
+        # What its earlier attempts have left
+        saved=record.saved,
+        bookmark=None if record.saved is None else record.bookmark,
+        decision=record.decision,
+        decisions=record.decisions,
+        questions=questions,
+        answers=FrozenDict({question.id: question.value for question in questions}) if questions else None,
+        proposals=_unkeyed_proposals(state, name) if record.fence > 1 else (),  # a first submission has made none
+        steps=earlier_steps(state, name),
+        # For the node that fetches the cases of a queue
+        is_source=is_queue_source,
+        group="" if state.queue is None else state.queue.terms.group,
+        flagged=case_retries.flagged_keys(state) if is_queue_source else frozenset(),
+        # For a node that is assigned to an agent
+        proposer=spec.agent or EXECUTOR,
         runs=_runner(state, spec.agent),
         spending=state.spending(spec.agent) if spec.agent else None,
-        effects=spec.effects,
-        failure=record.rescue,
-        answers=FrozenDict({question.id: question.value for question in questions}) if questions else None,
-        shares=_shares(spec, record),
-        questions=questions,
-        proposals=_proposals(state, name) if record.fence > 1 else (),
-        bookmark=None if record.saved is None else record.bookmark,
-        files=spec.files,
-        in_notebook=_has_cells(state.versions),
-        first_fence=state.fence,
-        calls=_call_settings(state),
-        steps=earlier_steps(state, name),
-        is_exclusive=spec.exclusive is not None,
         goal=state.discussion.goal if spec.agent else "",
-        dry_run=state.dry_run,
-        notes=record.notes,
     )
 
 
@@ -349,29 +381,33 @@ def _call_settings(state: RunState) -> CallSettings | None:
     return CallSettings(state.ledger.models, has_budget)
 
 
-def _each(state: RunState, spec: NodeSpec, record: NodeRecord) -> MapInstructions | None:
+def _map_instructions(state: RunState, spec: NodeSpec, record: NodeRecord) -> MapInstructions | None:
     """Return the instructions with which a worker runs the items of a map; None for a node that is no map."""
     if spec.each is None:
         return None
     concurrency = spec.concurrency
     # Items run one at a time for a serial agent, and by default if the node needs a capability or a lease.
-    if is_serial(state, spec) or (concurrency is None and (spec.requires or spec.exclusive)):
+    needs_resource = spec.requires or spec.exclusive
+    if is_serial(state, spec) or (concurrency is None and needs_resource):
         concurrency = 1
+    # Whether the map runs on one worker, but `workers=` would give it more.
+    could_spread = spec.workers is None and state.slots > 1 and _may_spread(state, spec)
     return MapInstructions(
-        source=spec.each,
-        code=item_key(spec),
+        source=spec.each,  # the argument that has the items
+        code=item_key(spec),  # the digest of the code that their results depend on
         concurrency=concurrency,
         retries=spec.retries,
         backoff=spec.backoff,
         retry_on=spec.retry_on,
         timeout=spec.timeout,
         is_costly=bool(spec.cost or spec.effects),
+        could_spread=could_spread,
+        # What earlier attempts have left, so that finished items need not run again
         scope=record.items.scope,
         saved=record.items.saved,
         reopened_at=record.items.reopened_at,
         rerun_at=record.items.rerun_at,
         old_rows=record.items.old_rows,
-        could_spread=spec.workers is None and state.slots > 1 and _may_spread(state, spec),
     )
 
 
@@ -381,27 +417,22 @@ def _has_cells(versions: tuple[Version, ...]) -> bool:
     return any(version.from_cells for version in versions)
 
 
-def _proposals(state: RunState, name: str) -> tuple[tuple[int, bytes], ...]:
+def _unkeyed_proposals(state: RunState, name: str) -> tuple[tuple[int, bytes], ...]:
     """The number and content of each proposal that a node has made without a key."""
     own = [(number, state.proposals[id_]) for number, id_ in state.numbered.get(f"{state.run}/{name}", ())]
     return tuple(sorted((number, content_of(proposal.sent or proposal.changeset)) for number, proposal in own))
 
 
-def _shares(spec: NodeSpec, record: NodeRecord) -> bool:
+def _may_bundle(spec: NodeSpec, record: NodeRecord) -> bool:
     """Return whether the pool may bundle an attempt with others in one Dask task.
 
     Only the first attempt of a plain node may be bundled, so that the others wait for nothing but that node's own work.
     """
-    has_requirements = spec.requires or spec.effects or spec.durable or spec.exclusive or spec.timeout is not None
-    return not (
-        has_requirements
-        or spec.each
-        or spec.concurrency
-        or record.place
-        or record.started
-        or record.lost
-        or record.saved
-    )
+    needs_certain_worker = spec.requires or record.place  # by its capabilities, or because the node was moved there
+    has_limits = spec.exclusive or spec.concurrency or spec.timeout is not None
+    is_plain = not (needs_certain_worker or has_limits or spec.effects or spec.durable or spec.each)
+    is_first_attempt = not (record.started or record.lost or record.saved)
+    return is_plain and is_first_attempt
 
 
 def _runner(state: RunState, agent: str | None) -> str | None:
@@ -411,26 +442,28 @@ def _runner(state: RunState, agent: str | None) -> str | None:
 
 
 def _upstream_inputs(state: RunState, entry: Entry) -> list[Input]:
-    """Return the inputs that a node gets from its upstreams. An unfinished upstream's input has no value yet.
-
-    A clean-up node (`always`) also runs after a failure, and gets None for a required input without a result.
-    """
-    inputs, required_params = [], {param.name for param in entry.spec.required()} if entry.spec.always else ()
+    """Return the inputs that a node gets from its upstreams."""
+    inputs = []
+    is_cleanup = entry.spec.always
     for wire in entry.wires:
         upstream = state.nodes[wire.up]
-        if entry.spec.always and upstream.state is not NodeState.SUCCEEDED:
-            inputs += [Input(wire.param, "", 0, NOTHING)] if wire.param in required_params else []
+        # A clean-up node also runs after a failure. It gets None for a missing result, unless it has a default.
+        if is_cleanup and upstream.state is not NodeState.SUCCEEDED:
+            if any(param.name == wire.param for param in entry.spec.required()):
+                inputs.append(Input(wire.param, up="", fence=0, kept=NOTHING))
         # An upstream is void if it was skipped, or is optional and has failed. It gives no input.
         elif not upstream.void:
-            inputs.append(Input(wire.param, wire.up, upstream.fence, upstream.result if upstream.passed else None))
+            # If the upstream has not finished, the pool will pass its result on, and finds it by name and fence.
+            result = upstream.result if upstream.passed else None
+            inputs.append(Input(wire.param, wire.up, upstream.fence, result))
     return inputs
 
 
-def _given(state: RunState, name: str) -> list[Input]:
+def _run_inputs(state: RunState, name: str) -> list[Input]:
     return [Input(param, "", 0, kept) for param, kept in given(state, name)]
 
 
-def _complete(state: RunState) -> bool:
+def _has_nothing_to_do(state: RunState) -> bool:
     if state.left or state.open or state.holds or not state.started or state.status is not RunStatus.RUNNING:
         return False
     if state.is_trying or state.discussion.open or state.queue is not None:
@@ -447,27 +480,38 @@ def started(step: Step, message: ms.Started) -> None:
     Dask repeats an attempt by itself when a worker dies. `message.repeat` counts these repeats.
     """
     record = step.current(message)
-    if record is None:
-        return _repeated(step, message)  # the attempt was taken back, or its result is already accepted
+    if record is None:  # the attempt was taken back, or its result is already accepted
+        return _record_uncounted_start(step, message)
     why = message.why
     if record.is_under_way:
-        if message.repeat <= record.repeats and (record.repeats or record.worker == message.worker):
-            return None  # a repeated or late report
-        # The pool's repeat would not know the checkpoints that were saved since, so the attempt counts as lost instead.
+        if not _is_restart(message, record):
+            return None  # a duplicate or late report
+        worker_gone = f"its worker {record.worker} is gone"
+        # A movable attempt saves checkpoints. Dask's repeat would not know them, so the attempt counts as lost instead.
         if record.movable:
-            return lost(step, ms.Lost(message.at, message.node, message.fence, f"its worker {record.worker} is gone"))
-        why = why or f"its worker {record.worker} is gone; the pool ran it again"
-    attempt_fields = {
-        "node": message.node,
-        "version": step.state.version,
-        "fence": message.fence,
-        "worker": message.worker,
-    }
-    replays = step.state.dag.entries[message.node].spec.effects
-    return step.emit(ev.NodeStarted, **attempt_fields, why=why, repeat=message.repeat, replays=replays)
+            return lost(step, ms.Lost(message.at, message.node, message.fence, worker_gone))
+        why = why or f"{worker_gone}; the pool ran it again"
+    return step.emit(
+        ev.NodeStarted,
+        node=message.node,
+        version=step.state.version,
+        fence=message.fence,
+        worker=message.worker,
+        why=why,
+        repeat=message.repeat,
+        replays=step.state.dag.entries[message.node].spec.effects,  # a node with side effects gets recorded answers
+    )
 
 
-def _repeated(step: Step, message: ms.Started) -> None:
+def _is_restart(message: ms.Started, record: NodeRecord) -> bool:
+    """Return whether a report about a running attempt tells of a new start, and not of one that is known."""
+    if message.repeat > record.repeats:
+        return True
+    # While no repeat has been counted, a start on another worker is one too.
+    return record.repeats == 0 and message.worker != record.worker
+
+
+def _record_uncounted_start(step: Step, message: ms.Started) -> None:
     """The pool runs an attempt that does not count: it was taken back, or its result is already accepted. In the second
     case the pool has lost that result with a worker, and another task needs it."""
     record = step.state.nodes.get(message.node) or step.state.gone.get(message.node)
@@ -498,34 +542,36 @@ def _comparable(state: RunState, node: str) -> bool:
 
 @of_current_attempt
 def succeeded(step: Step, message: ms.Succeeded, record: NodeRecord) -> None:
-    """Handle the report that an attempt has succeeded: accept its result, or hold the result until its turn.
-
-    A node that has ended without reading a new note starts again instead.
-    """
+    """Accept the result of an attempt, or hold it until the results of the node's upstreams are accepted."""
+    # A person has sent the node a note that it has not read, so its result is discarded.
     if has_missed_note(step.state, message.node):
         return start_again(step, message.node, "it had ended")
-    result = {name: getattr(message, name) for name in _RESULT}
+    report = {name: getattr(message, name) for name in _RESULT_FIELDS}
     if record.spread is not None:  # a map that has run on several workers: their time counts too
-        result["seconds"] += record.spread.seconds
-    if record.unmet:  # its upstream's own report is still on the way
-        return step.emit(ev.ResultHeld, node=message.node, version=step.state.version, **result)
-    return _accept(step, message.node, **result)
+        report["seconds"] += record.spread.seconds
+    if record.unmet:  # it was chained to an upstream whose own report is still on the way
+        return step.emit(ev.ResultHeld, node=message.node, version=step.state.version, **report)
+    return _accept(step, message.node, report)
 
 
-def _accept(step: Step, node: str, **result: Any) -> None:
-    """Records a node's success, then that of the downstream nodes whose results had arrived before it."""
-    pending = [(node, result)]
-    while pending:
-        name, result_fields = pending.pop()
-        step.emit(ev.NodeSucceeded, node=name, version=step.state.version, **result_fields)
-        # The result is stored, so the pool can drop its copy, and later runs can reuse the result.
-        if result_fields["result"].where != "pool":
-            step.act(ef.Forget(((name, result_fields["fence"]),)))
-            index(step, [name])
-        for dependent in sorted(step.state.dag.dependents(name)) if step.state.held else ():
-            early_result = step.state.held.get(dependent)
-            if early_result is not None and not step.state.nodes[dependent].unmet:
-                pending.append((dependent, dict(zip(_RESULT, early_result, strict=True))))
+def _accept(step: Step, node: str, report: dict[str, Any]) -> None:
+    """Record a node's success, and then that of the downstream nodes whose reports had arrived before its own."""
+    pending_reports = [(node, report)]
+    while pending_reports:
+        node, report = pending_reports.pop()
+        step.emit(ev.NodeSucceeded, node=node, version=step.state.version, **report)
+        is_stored = report["result"].where != "pool"
+        if is_stored:
+            attempt = (node, report["fence"])
+            step.act(ef.Forget((attempt,)))  # the pool can drop its copy
+            index(step, [node])  # later runs can find the result in the cache
+        if not step.state.held:  # no report has come early
+            continue
+        for dependent in sorted(step.state.dag.dependents(node)):
+            held_values = step.state.held.get(dependent)
+            if held_values is not None and not step.state.nodes[dependent].unmet:
+                held_report = dict(zip(_RESULT_FIELDS, held_values, strict=True))
+                pending_reports.append((dependent, held_report))
 
 
 def result_kept(step: Step, message: ms.ResultKept) -> None:
@@ -602,16 +648,22 @@ def suspended(step: Step, message: ms.Suspended, record: NodeRecord) -> None:
 
 def pool_changed(step: Step, message: ms.PoolChanged) -> None:
     """Record the pool's capacity if it has changed, unless the run rests."""
-    known_offer = (step.state.slots, step.state.lookahead, step.state.capabilities, step.state.regions)
-    offer = (message.slots, message.lookahead, message.capabilities, message.regions)
-    queue = step.state.queue
-    # Only a queue records whether the pool adapts its size to the work.
-    adapts = queue is not None and message.adapts
-    is_new = offer != known_offer or (queue is not None and adapts != queue.pool_adapts)
-    if is_new and not step.state.resting:
-        slots, lookahead, capabilities, regions = offer
+    state = step.state
+    if state.resting:
+        return
+    old_capacity = (state.slots, state.lookahead, state.capabilities, state.regions)
+    new_capacity = (message.slots, message.lookahead, message.capabilities, message.regions)
+    # A pool adapts if it starts workers on demand. Only a queue records that, for its status while it has no worker.
+    did_adapt = state.queue is not None and state.queue.pool_adapts
+    adapts = state.queue is not None and message.adapts
+    if new_capacity != old_capacity or adapts != did_adapt:
         step.emit(
-            ev.PoolOffered, slots=slots, lookahead=lookahead, capabilities=capabilities, regions=regions, adapts=adapts
+            ev.PoolOffered,
+            slots=message.slots,
+            lookahead=message.lookahead,
+            capabilities=message.capabilities,
+            regions=message.regions,
+            adapts=adapts,
         )
 
 

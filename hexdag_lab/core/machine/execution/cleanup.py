@@ -16,7 +16,7 @@ from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.state import Ending, RunState
 from hexdag_lab.core.runs.run import SETTLED, NodeState, RunStatus
 
-from .concurrency import counted_in, queued
+from .concurrency import occupy_lanes, queued
 from .readiness import recounted, with_downs
 
 _IDLE = (NodeState.WAITING, NodeState.READY)
@@ -102,4 +102,4 @@ def without_rest(state: RunState, by: str, kept: Collection[str] = ()) -> RunSta
         nodes=nodes, left=len(kept), outstanding=len(at_work), held=FrozenDict(), frontier=None, lanes=FrozenDict(),
         dues=FrozenDict({name: due for name, due in state.dues.items() if name in kept}),
     )  # fmt: skip
-    return counted_in(recounted(state, nodes), at_work)
+    return occupy_lanes(recounted(state, nodes), at_work)

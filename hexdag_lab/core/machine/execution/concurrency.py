@@ -1,4 +1,8 @@
-"""Lanes: queues beside the frontier, for nodes with a limit on how many run at once.
+"""The priority queues in which nodes wait to be submitted to the pool of workers.
+
+A *lane* is the queue of the nodes that share a limit on how many run at once. All other nodes wait in the *frontier*,
+the lane `MAIN`. Each queue is an immutable heap of (`turn`, name), and None if it is empty. Nothing is removed from the
+middle of a heap: an outdated entry is dropped when it comes out.
 
 A node with `concurrency` waits in the lane of its function. The head of a lane is submitted when fewer nodes of the
 lane are in the pool than its own limit allows, and all its upstreams are done, so that no node holds a place while it
@@ -52,62 +56,66 @@ def turn(state: RunState, name: str) -> tuple[int, ...]:
 
 
 def queued(state: RunState, names: Iterable[str]) -> RunState:
-    """Return the state with these nodes queued for submission.
-
-    A node with a limit on concurrency waits in a lane, which is a queue for the nodes that share that limit. All other
-    nodes wait in the frontier, the `MAIN` lane. `turn` is a node's place in its queue.
-    """
+    """Return the state with these nodes queued for submission, each in its lane."""
     entries_by_lane: dict[str, list[HeapItem]] = {}
     for name in names:
-        entries_by_lane.setdefault(lane_of(state, state.dag.entries[name].spec), []).append((turn(state, name), name))
-    if unlimited_entries := entries_by_lane.pop(MAIN, None):
-        state = state._replace(frontier=push(state.frontier, unlimited_entries))
-    if entries_by_lane:
-        lanes = dict(state.lanes)
-        for name, entries in sorted(entries_by_lane.items()):
-            lane = lanes.get(name) or Lane()
-            lanes[name] = lane._replace(waiting=push(lane.waiting, entries))
-        state = state._replace(lanes=FrozenDict(lanes))
-    return state
+        lane = lane_of(state, state.dag.entries[name].spec)
+        entry = (turn(state, name), name)
+        entries_by_lane.setdefault(lane, []).append(entry)
+    # The lane `MAIN` has a field of its own in the state.
+    if main_entries := entries_by_lane.pop(MAIN, None):
+        state = state._replace(frontier=push(state.frontier, main_entries))
+    if not entries_by_lane:
+        return state
+    lanes = dict(state.lanes)
+    for lane, entries in sorted(entries_by_lane.items()):
+        old_lane = lanes.get(lane) or Lane()
+        lanes[lane] = old_lane._replace(waiting=push(old_lane.waiting, entries))
+    return state._replace(lanes=FrozenDict(lanes))
 
 
-def taken_out(state: RunState, taken: int, from_lanes: Mapping[str, int], submitted: Iterable[str]) -> RunState:
-    """Return the state without the nodes that the scheduler has taken from the fronts of its queues.
+def dequeue(state: RunState, from_frontier: int, from_lanes: Mapping[str, int], submitted: Iterable[str]) -> RunState:
+    """Return the state without the entries that a dispatch has taken from the fronts of the queues.
 
-    `taken` is their number for the frontier, and `from_lanes` has the number for each lane. The `submitted` nodes now
-    count as running in their lanes.
+    `from_frontier` and `from_lanes` say how many entries each queue loses. `submitted` has the nodes among them that
+    went to the pool, and that now count against the limits of their lanes.
     """
-    frontier = state.frontier
-    for _ in range(taken):
-        if frontier is not None:
-            _, frontier = pop(frontier)
+    frontier = _without_first(state.frontier, from_frontier)
     if not from_lanes:
         return state._replace(frontier=frontier)
     lanes = dict(state.lanes)
     for lane, count in from_lanes.items():
-        waiting = lanes[lane].waiting
-        for _ in range(count):
-            if waiting is not None:
-                _, waiting = pop(waiting)
-        lanes[lane] = Lane(waiting, at_work(state, lane))
-    return counted_in(state._replace(frontier=frontier, lanes=FrozenDict(lanes)), submitted)
+        # `at_work` leaves out the lane's nodes that have ended since.
+        lanes[lane] = Lane(_without_first(lanes[lane].waiting, count), at_work(state, lane))
+    state = state._replace(frontier=frontier, lanes=FrozenDict(lanes))
+    return occupy_lanes(state, submitted)
 
 
-def counted_in(state: RunState, submitted: Iterable[str]) -> RunState:
+def _without_first(heap: Heap, count: int) -> Heap:
+    for _ in range(count):
+        if heap is not None:
+            _, heap = pop(heap)
+    return heap
+
+
+def occupy_lanes(state: RunState, submitted: Iterable[str]) -> RunState:
     """Return the state in which these submitted nodes count against the concurrency limits of their lanes."""
     lanes = dict(state.lanes)
     for name in submitted:
         lane = lane_of(state, state.dag.entries[name].spec)
-        if lane != MAIN:
+        if lane != MAIN:  # `MAIN` has no limit
             old_lane = lanes.get(lane) or Lane()
-            lanes[lane] = old_lane._replace(at_work=tuple(sorted({*old_lane.at_work, name})))
-    return state._replace(lanes=FrozenDict(lanes)) if lanes != state.lanes else state
+            names_at_work = sorted({*old_lane.at_work, name})
+            lanes[lane] = old_lane._replace(at_work=tuple(names_at_work))
+    if lanes == state.lanes:
+        return state
+    return state._replace(lanes=FrozenDict(lanes))
 
 
 def requeued(state: RunState, agent: str) -> RunState:
     """Moves an agent's nodes to their new lanes, after it has become `serial` or has ceased to be."""
     own = {name: rec for name, rec in state.nodes.items() if state.dag.entries[name].spec.agent == agent}
-    state = counted_in(state, [name for name, rec in own.items() if rec.submitted])
+    state = occupy_lanes(state, [name for name, rec in own.items() if rec.submitted])
     return queued(state, [name for name, rec in own.items() if not rec.submitted and not rec.unsent])
 
 
@@ -130,23 +138,27 @@ class CandidateQueue:
         self._taken = dict.fromkeys(self._heaps, 0)
 
     def head(self) -> tuple[str, str] | None:
-        """Return the next node and its lane: the first among the lanes that have room. None if no node may go."""
-        best: tuple[HeapItem, str] | None = None
+        """Return the name and the lane of the next node: the first among the lanes that have room. None if none has."""
+        best_entry: HeapItem | None = None
+        best_lane = MAIN
         for lane, heap in self._heaps.items():
             if heap is None:
                 continue
-            (turn, name) = entry = heap.first
-            if lane != MAIN and not self._room(lane, name):
+            node_turn, name = heap.first
+            if lane != MAIN and not self._has_room(lane, name):
                 continue
-            # With schedule="waves", `turn[0]` is the node's wave, and later waves have to wait.
-            if self._last_wave is not None and turn[0] > self._last_wave:
+            # With schedule="waves", a turn begins with the node's wave, and later waves have to wait.
+            if self._last_wave is not None and node_turn[0] > self._last_wave:
                 continue
-            if best is None or entry < best[0]:
-                best = entry, lane
-        return None if best is None else (best[0][1], best[1])
+            if best_entry is None or heap.first < best_entry:
+                best_entry, best_lane = heap.first, lane
+        if best_entry is None:
+            return None
+        _, name = best_entry
+        return name, best_lane
 
-    def _room(self, lane: str, name: str) -> bool:
-        """Whether the head of a lane may come out. A node that no longer has its turn may, and is dropped."""
+    def _has_room(self, lane: str, name: str) -> bool:
+        """Whether the first node of a lane may come out. An outdated entry always may, so that it is dropped."""
         entry, rec = self._state.dag.entries.get(name), self._state.nodes.get(name)
         if entry is None or rec is None or rec.submitted or lane_of(self._state, entry.spec) != lane:
             return True

@@ -1,7 +1,9 @@
 """Counts the upstreams that each node waits for, and derives from them which nodes are ready, blocked or skipped.
 
 A node may be submitted when each upstream has succeeded, or is submitted before it: then they are chained in the pool.
-`unmet` and `unsent` count the missing ones. A node whose `unsent` reaches 0 enters the frontier.
+A node's record counts its unfinished upstreams in `unmet`, and those of them that are not even submitted in `unsent`.
+A node whose `unsent` reaches 0 is queued for submission. A node is *settled* if nothing is left to do for it: it has
+succeeded or failed, or is skipped, blocked or cancelled.
 
 Below a node without a result one rule holds, which the function's signature shows: a parameter with a default takes it,
 and a node that requires the value is skipped, too. So there are no trigger rules to learn, and no language for
@@ -35,31 +37,33 @@ def counted_below(state: RunState, node: str) -> frozenset[str]:
 
 
 def recounted(state: RunState, names: Iterable[str]) -> RunState:
-    """Return the state with the missing upstreams of these nodes counted again, and with the free nodes queued.
+    """Return the state with `unmet`, `unsent` and the state of these nodes derived again from their upstreams.
 
-    Nodes are visited wave by wave. If a node becomes settled or unsettled, its dependents are counted again too.
+    The nodes that may now be submitted are queued. If a node becomes settled or unsettled, its dependents follow.
     """
     dag, nodes, unsettled_count = state.dag, state.nodes, state.left
-    todo = [(dag.level(name), name) for name in names]
-    heapify(todo)
-    candidates: dict[str, None] = {}
-    while todo:
-        _, name = heappop(todo)
+    # A heap by level, so that each node is visited after its upstreams.
+    pending_nodes = [(dag.level(name), name) for name in names]
+    heapify(pending_nodes)
+    nodes_to_queue: dict[str, None] = {}  # an ordered set
+    while pending_nodes:
+        _, name = heappop(pending_nodes)
         old_record = nodes[name]
-        new_record = _counted(dag, nodes, name, old_record)
+        new_record = _recount_node(dag, nodes, name, old_record)
         if not new_record.submitted and not new_record.unsent:
-            candidates[name] = None
+            nodes_to_queue[name] = None
         if new_record == old_record:
             continue
         nodes = nodes.set(name, new_record)
-        unsettled_count += (old_record.state in SETTLED) - (new_record.state in SETTLED)
-        if (new_record.state in SETTLED) != (old_record.state in SETTLED):
+        was_settled, is_settled = old_record.state in SETTLED, new_record.state in SETTLED
+        if is_settled != was_settled:
+            unsettled_count += -1 if is_settled else 1
             for dependent in dag.dependents(name):
-                heappush(todo, (dag.level(dependent), dependent))
-    return queued(state._replace(nodes=nodes, left=unsettled_count), candidates)
+                heappush(pending_nodes, (dag.level(dependent), dependent))
+    return queued(state._replace(nodes=nodes, left=unsettled_count), nodes_to_queue)
 
 
-def _counted(dag: Dag, nodes: Mapping[str, NodeRecord], name: str, record: NodeRecord) -> NodeRecord:
+def _recount_node(dag: Dag, nodes: Mapping[str, NodeRecord], name: str, record: NodeRecord) -> NodeRecord:
     """Return a node's record with its unfinished (`unmet`) and unsubmitted (`unsent`) upstreams counted again.
 
     A node that has not begun also gets the state that follows: ready, waiting, blocked or skipped.
@@ -67,37 +71,42 @@ def _counted(dag: Dag, nodes: Mapping[str, NodeRecord], name: str, record: NodeR
     entry = dag.entries[name]
     # A clean-up node runs even after a failure, so it is never blocked. The module `cleanup` sets its `unmet`.
     if entry.spec.always:
-        is_idle = record.state in _DERIVED and not record.declined
-        return record._replace(state=NodeState.WAITING if record.unmet else NodeState.READY) if is_idle else record
+        if record.state not in _DERIVED or record.declined:
+            return record
+        return record._replace(state=NodeState.WAITING if record.unmet else NodeState.READY)
     upstreams = [nodes[wire.up] for wire in entry.wires]
     unmet = sum(not up.passed for up in upstreams)
     unsent = sum(not up.passed and not up.submitted for up in upstreams)
     record = record._replace(unmet=unmet, unsent=unsent)
-    # A node that its own `when=` has skipped (`declined`) stays skipped, unless an upstream runs again.
-    if record.state not in _DERIVED or (record.declined and not unmet):
+    if record.state not in _DERIVED:  # it has begun or ended, so its upstreams no longer set its state
         return record
-    why_blocked = _blocked(entry, nodes)
+    # A node that its own `when=` has skipped (`declined`) stays skipped, unless an upstream runs again.
+    if record.declined and not unmet:
+        return record
+    why_blocked = _why_blocked(entry, nodes)
     # A void upstream has no result, because it was skipped, or is optional and has failed.
     why_skipped = lacks(entry, nodes) if any(up.void for up in upstreams) else ""
-    # A skipped node stays skipped while the reason holds.
-    if why_blocked and not (why_skipped and record.state is NodeState.SKIPPED):
+    # If there is a reason for both, a node that is skipped already stays so. Any other node is blocked.
+    stays_skipped = why_skipped and record.state is NodeState.SKIPPED
+    if why_blocked and not stays_skipped:
         return record._replace(state=NodeState.BLOCKED, why=why_blocked, declined=False)
     if why_skipped:
         return record._replace(state=NodeState.SKIPPED, why=why_skipped, declined=False)
+    # A node that was blocked or skipped loses the reason for that.
     why = record.why if record.state in (NodeState.WAITING, NodeState.READY) else ""
     return record._replace(state=NodeState.WAITING if unmet else NodeState.READY, why=why, declined=False)
 
 
-def _blocked(entry: Entry, nodes: Mapping[str, NodeRecord]) -> str:
+def _why_blocked(entry: Entry, nodes: Mapping[str, NodeRecord]) -> str:
     """Return why a node cannot run: a node above it has failed or was cancelled. Empty if the node can run."""
     for up, _ in entry.wires:
         record = nodes[up]
-        if record.state is NodeState.FAILED and not record.excused:
+        if record.state is NodeState.FAILED and not record.excused:  # an optional node's failure is excused
             return f"upstream {up} failed"
         if record.state is NodeState.CANCELLED:
             return f"upstream {up} was cancelled"
         if record.state is NodeState.BLOCKED:
-            return record.why
+            return record.why  # it names the node further up that has failed
     return ""
 
 

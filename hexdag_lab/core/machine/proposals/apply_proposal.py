@@ -142,7 +142,7 @@ def refit(step: Step, proposal: Proposal, by: str) -> Changeset | None:
     if isinstance(reloaded_change, Conflict):
         conflict(step, proposal, reloaded_change, by)
         return None
-    merged_change = with_merged_params(step.state, replace(proposal, changeset=reloaded_change), step.takes)
+    merged_change = with_merged_params(step.state, replace(proposal, changeset=reloaded_change), step.takes_params)
     rebased = merged_change.rebase(step.state.dag)
     if isinstance(rebased, Conflict):
         conflict(step, proposal, rebased, by)

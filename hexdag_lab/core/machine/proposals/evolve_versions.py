@@ -17,7 +17,7 @@ from hexdag_lab.core.dag.reloads import operations_after
 from hexdag_lab.core.dag.subgraphs import remaining
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.execution.cleanup import cleanups_after
-from hexdag_lab.core.machine.execution.concurrency import counted_in
+from hexdag_lab.core.machine.execution.concurrency import occupy_lanes
 from hexdag_lab.core.machine.execution.readiness import current_wave, recounted, with_downs
 from hexdag_lab.core.machine.state import RunState, Version
 from hexdag_lab.core.runs.inputs import inputs_after, readers
@@ -139,7 +139,7 @@ def version_committed(state: RunState, event: ev.VersionCommitted) -> RunState:
     state = _forgotten(state, {*event.changeset.removed, *event.changeset.changed, *reopened_nodes})
     state = recounted(state, with_downs(dag, nodes_to_recount))
     # A changed node that stays in the pool may now count against another limit on concurrency.
-    state = counted_in(state, [name for name in event.changeset.changed if state.nodes[name].submitted])
+    state = occupy_lanes(state, [name for name in event.changeset.changed if state.nodes[name].submitted])
     # The change may have put work into a wave that was done, so the count of finished waves may go back.
     return state._replace(wave=min(state.wave, current_wave(state._replace(wave=0)))) if state.wave else state
 

@@ -466,7 +466,7 @@ def _fit_to_latest(step: Step, proposal: Proposal, turn: AgentTurn | None) -> Pr
     """
     sent_change = proposal.changeset
     renamed_proposal = replace(proposal, changeset=renamed(sent_change, free_names(step.state, proposal, turn)))
-    merged_change = with_merged_params(step.state, renamed_proposal, step.takes)
+    merged_change = with_merged_params(step.state, renamed_proposal, step.takes_params)
     if merged_change is not renamed_proposal.changeset:
         return replace(proposal, changeset=merged_change, sent=sent_change, base=step.state.version)
     return proposal if merged_change is sent_change else replace(renamed_proposal, sent=sent_change)
