@@ -39,7 +39,7 @@ class Refusal:
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """Names of nodes, sorted. `losses` are the attempts (node, fence) whose work is lost."""
+    """What a change does to a run, as sorted names of nodes. `losses` has the lost attempts, as (node, fence)."""
 
     start: tuple[str, ...] = ()
     restart: tuple[str, ...] = ()
@@ -56,6 +56,7 @@ def implied_reruns_of(changeset: Changeset, record_of: RecordOf) -> tuple[str, .
     names = []
     for name in sorted({*changeset.changed, *rewired_nodes}):
         record = record_of(name)
+        # A new or removed node cannot start again, and `plan_results` has the nodes whose result changes.
         if record is None or name in changeset.results or name in changeset.removed:
             continue
         if _is_rerun_implied(changeset, name, record):
@@ -73,7 +74,7 @@ def _is_rerun_implied(changeset: Changeset, name: str, record: NodeRecord) -> bo
     # An agent that gives a node a further input, such as `new_search -> summary`, wants the node to use it.
     if not only_gets_inputs(changeset, name):
         return False
-    if record.state in PASSED or is_rerunning:
+    if record.state in PASSED or is_rerunning:  # PASSED: it has succeeded or was skipped
         return True
     # A node's first run is only interrupted if the change says so, as the revision of a late proposal does.
     return _at_work(record) and changeset.intent.interrupts_targets

@@ -400,7 +400,7 @@ def _map_instructions(state: RunState, spec: NodeSpec, record: NodeRecord) -> Ma
         backoff=spec.backoff,
         retry_on=spec.retry_on,
         timeout=spec.timeout,
-        is_costly=bool(spec.cost or spec.effects),
+        is_costly=bool(spec.cost or spec.effects),  # then no item starts without the lab's answer
         could_spread=could_spread,
         # What earlier attempts have left, so that finished items need not run again
         scope=record.items.scope,
