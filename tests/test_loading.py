@@ -128,6 +128,15 @@ def test_a_users_import_gets_the_module_itself(answer_of):
     assert answer_of(script) == [True, "Study", False]
 
 
+def test_a_package_lists_the_names_that_it_has_not_loaded_yet(answer_of):
+    script = """
+        from hexdag_lab import lab, worker
+
+        answer = [name for package in (lab, worker) for name in package.__all__ if name not in dir(package)]
+    """
+    assert answer_of(script) == []
+
+
 def test_a_placeholder_pickles_as_its_module_and_gives_way_to_it(answer_of):
     script = """
         import pickle

@@ -70,7 +70,9 @@ def load_on_use(package: str, **exports: str) -> None:
         raise AttributeError(f"module {package!r} has no attribute {name!r}")
 
     _pending.extend(package + module for module in exports.values())
-    vars(sys.modules[package])["__getattr__"] = find
+    namespace = vars(sys.modules[package])
+    namespace["__getattr__"] = find
+    namespace["__dir__"] = lambda: sorted({*namespace, *exports})
 
 
 def first_entry(tables: Iterable[Mapping[type, T]], kind: type) -> T:
