@@ -187,7 +187,10 @@ def _variance(sample: NDArray[np.float64]) -> _Variance:
 
 def _margin(samples: Sequence[NDArray[np.float64]], confidence: float) -> float:
     """Return half the width of the interval of a sum of means."""
-    from scipy.special import stdtrit  # slow to load, though much quicker than scipy.stats
+    try:
+        from scipy.special import stdtrit  # slow to load, though much quicker than scipy.stats
+    except ModuleNotFoundError:  # as in a light installation
+        raise SchemaError("an interval needs SciPy; pip install scipy") from None
 
     variances = [_variance(sample) for sample in samples if len(sample) > 1]
     total = sum(variance.value for variance in variances)

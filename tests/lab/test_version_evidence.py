@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import sys
 import time
 from pathlib import Path
 from types import SimpleNamespace
@@ -96,6 +97,16 @@ def test_each_change_gets_its_verdict(lab: hx.Lab, params: dict[str, Any], verdi
     assert why in evidence.why
     assert (evidence.interval is None) == (verdict == "unchecked")
     assert evidence_of(run, 2, 1).verdict == {"better": "worse", "worse": "better"}.get(verdict, verdict)
+
+
+def test_without_scipy_two_versions_are_compared_without_a_verdict(
+    lab: hx.Lab, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    run = versions(lab, {"wrong": 2})
+    monkeypatch.setitem(sys.modules, "scipy.special", None)
+    evidence = evidence_of(run)
+    assert evidence.verdict == "unchecked"
+    assert "pip install scipy" in evidence.why
 
 
 def test_it_has_the_interval_of_a_study_records_nothing_and_is_shown_everywhere(lab: hx.Lab) -> None:
