@@ -220,13 +220,19 @@ _NAMES = {
     ".scores.score": "Score score",
 }
 _HOME = {name: module for module, names in _NAMES.items() for name in names.split()}
+_JUDGE_NAMES = {name for name, module in _HOME.items() if module.startswith(".judge.")}
+_judge_registry = import_module(".support.judge_registry", __name__)
 
 
 if not TYPE_CHECKING:  # a type checker would take any name for one of ours
+    if not _judge_registry.has_judge():  # `import *` and `help` load every name that is listed
+        __all__ = [name for name in __all__ if name not in _JUDGE_NAMES]
 
     def __getattr__(name: str) -> Any:
         if name not in _HOME:
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        if name in _JUDGE_NAMES:
+            _judge_registry.require_judge()
         if name == "Lab":
             with import_module(".runtime.pools.local.head_start", __name__).importing_lab(_getframe(1)):
                 import_module(_HOME[name], __name__)

@@ -11,8 +11,6 @@ from importlib import import_module
 from importlib.util import find_spec
 from typing import Any
 
-from hexdag_lab.core.base.errors import HexdagError
-
 _JUDGE = "hexdag_lab.judge"
 #: Each part as "module:name", below `judge`.
 PARTS = {
@@ -46,12 +44,19 @@ def has_judge() -> bool:
     return spec is not None and spec.origin is not None
 
 
-def load_part(name: str) -> Any:
-    """Import one of the `PARTS` and return it. Raises `HexdagError` if the judge is not installed."""
+def require_judge() -> None:
+    """Raise `HexdagError` if the judge is not installed."""
     if not has_judge():
+        from hexdag_lab.core.base.errors import HexdagError  # it would slow down `import hexdag_lab`
+
         raise HexdagError(
             "this needs the judge of notebooks and scripts, but the folder hexdag_lab/judge is missing; "
             "install hexdag-lab again"
         )
+
+
+def load_part(name: str) -> Any:
+    """Import one of the `PARTS` and return it. Raises `HexdagError` if the judge is not installed."""
+    require_judge()
     module, _, attribute = PARTS[name].partition(":")
     return getattr(import_module(f"{_JUDGE}.{module}"), attribute)

@@ -10,7 +10,7 @@ Example:
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from hexdag_lab.support.judge_registry import load_part
+from hexdag_lab.support.judge_registry import has_judge, load_part
 from hexdag_lab.views.component import Component
 
 from .board import StudyBoard
@@ -40,9 +40,12 @@ if TYPE_CHECKING:
     CellWaves: Callable[..., Component]
     History: Callable[..., Component]
 else:
+    _JUDGE_NAMES = ("CellWaves", "History")
+    if not has_judge():  # `import *` and `help` load every name that is listed
+        __all__ = [name for name in __all__ if name not in _JUDGE_NAMES]
 
     def __getattr__(name: str) -> type[Component]:
-        if name not in ("CellWaves", "History"):
+        if name not in _JUDGE_NAMES:
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
         return load_part(name)
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import shutil
 import subprocess
 import sys
@@ -80,3 +81,18 @@ def test_the_quickstart_the_dashboard_and_the_commands_work_without_the_judge(wi
 def test_a_command_for_a_file_says_that_the_judge_is_missing(command: str, without_judge: Installation) -> None:
     (without_judge.folder / "model.py").write_text("print(1)\n")
     assert "the folder hexdag_lab/judge is missing" in without_judge.output_of(command, "model.py", code=2)
+
+
+@pytest.mark.slow
+@pytest.mark.process
+def test_a_star_import_works_without_the_judge_and_its_names_say_what_is_missing(without_judge: Installation) -> None:
+    script = (
+        "from hexdag_lab import *; from hexdag_lab.widgets import *; print(Lab, Waves); from hexdag_lab import check"
+    )
+    environment = {**os.environ, "PYTHONPATH": without_judge.path}
+    command = [sys.executable, "-c", script]
+    done = subprocess.run(
+        command, cwd=without_judge.folder, env=environment, capture_output=True, text=True, check=False
+    )
+    assert "Waves" in done.stdout, done.stderr
+    assert "the folder hexdag_lab/judge is missing" in done.stderr
