@@ -24,6 +24,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.demo import incident, outage
 from hexdag_lab.lab import Run
+from hexdag_lab.lab.connection.paths import login
 from hexdag_lab.testing.endpoint import ScriptedEndpoint
 from hexdag_lab.views.model import models
 from hexdag_lab.views.model.wording import clean
@@ -46,6 +47,8 @@ def run_demo(options: argparse.Namespace) -> None:
     asks = sys.stdin.isatty() and console.is_terminal and not options.yes
     pager = DemoPager(console, waits=asks)
     options.continues = "start the demo again for a new run"  # its agents and its server end with this process
+    if (options.owner or login()) in (*incident.TRUST, "planner", "writer"):  # that agent would take the person's seat
+        options.owner = "you"
     with ExitStack() as stack:
         server = stack.enter_context(ScriptedEndpoint(outage.answer))
         monitoring = outage.Monitoring(stack.enter_context(tempfile.TemporaryDirectory(prefix="hexdag-outage-")))

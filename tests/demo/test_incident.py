@@ -38,6 +38,12 @@ def test_the_team_meets_its_goal_and_pays_for_nothing_twice_although_a_worker_di
         assert (run.result("remedy"), run.result("plan_b")) == ("roll back", "add an index")
 
 
+def test_a_person_with_the_name_of_an_agent_still_decides(shell):
+    text = words(shell(*INLINE, "--owner", "dba"))
+    assert text.count("approves for you") == 1
+    assert "The goal is met in v8" in text
+
+
 def test_with_threads_nothing_is_killed_and_a_second_demo_tells_the_same_story(shell):
     for arguments in ((), ("--run-id", "show", "--owner", "dana", "--yes")):
         text = words(shell(*INLINE, *arguments))
