@@ -303,3 +303,14 @@ def test_new_parameters_apply_to_a_node_that_has_begun_during_the_vote(lab: hx.L
     gates.open_gate("new")
     proposal.vote("dana", "approve")
     assert (proposal.wait(20), run.wait(20)["second"]) == ("APPLIED", "new")
+
+
+@pytest.mark.parametrize(("people", "needed"), [(("dana", "marie"), "dana and marie"), (("dana",), "dana")])
+def test_a_tally_says_whether_one_yes_is_enough(people, needed):
+    with hx.Lab(pool="inline", store="memory://", owner="dana", policy=hx.Majority()) as lab:
+        for name in people:
+            lab.add_agent(hx.HumanAgent(name))
+        lab.add_agent(hx.Agent("scout", role="executor"))
+        run = lab.start(hx.Dag.of(hx.NodeSpec("load", lambda: 1)))
+        proposal = run.propose(run.dag.add_node(hx.NodeSpec("more", lambda load: load)), by="scout")
+        assert proposal.tally.text.endswith(f"needs {needed}")

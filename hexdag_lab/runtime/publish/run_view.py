@@ -29,6 +29,7 @@ from hexdag_lab.core.evidence import evidence as evidence_records
 from hexdag_lab.core.machine.explain import conversation as proposal_thread
 from hexdag_lab.core.machine.explain import diffs, pass_cost, stage_progress
 from hexdag_lab.core.machine.explain import title as proposal_title
+from hexdag_lab.core.machine.explain.needed import tally_of
 from hexdag_lab.core.machine.explain.outdated import outdated, why_outdated
 from hexdag_lab.core.machine.explain.why import why
 from hexdag_lab.core.machine.model_calls.ledger import CallEntry
@@ -413,7 +414,7 @@ class ProposalView:
     @property
     def tally(self) -> Tally:
         """The state of the vote: the voters, their weights, and what is still needed."""
-        return self._proposal.tally(self._state.policy_for(self._proposal), self._state.at, self._viewer)
+        return tally_of(self._state, self._proposal, self._viewer)
 
     @property
     def deadline(self) -> float | None:

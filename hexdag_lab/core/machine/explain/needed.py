@@ -14,12 +14,12 @@ from typing import NamedTuple
 from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.base.wording import listed
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState, Tally
 from hexdag_lab.core.votes.ballot import Ballot, Choice
 from hexdag_lab.core.votes.policies.people import opinion_of
 from hexdag_lab.core.votes.policies.tool_vote import ToolVote
 from hexdag_lab.core.votes.policies.weights import Supermajority
-from hexdag_lab.core.votes.policy import Policy, Verdict
+from hexdag_lab.core.votes.policy import Policy, Verdict, progress_of, with_progress
 
 MOST_TRIED = 12  #: missing voters up to which the policy is asked about each
 MAX_COMBINED = 6  #: missing voters up to which it is asked about each combination
@@ -125,6 +125,19 @@ def needed_for(state: RunState, proposal: Proposal, viewer: str = "") -> Needed:
         return Needed(tuple(name for name in missing if name != state.owner or not is_owner_idle), passes)
     others = () if passes(each) else tuple(name for name in missing if name not in each)
     return Needed((*each, *others), passes)
+
+
+def tally_of(state: RunState, proposal: Proposal, viewer: str | None = None) -> Tally:
+    """Return a proposal's tally, with "needs dana and lea" if one yes is not enough. A policy always says "or"."""
+    tally = proposal.tally(state.policy_for(proposal), state.at, viewer)
+    progress = progress_of(tally.opinion)
+    if progress == tally.text:  # it names nobody, or is the text of a user's own policy
+        return tally
+    needed = needed_for(state, proposal, viewer or "")
+    if len(needed.names) < 2 or needed.passes is None or all(needed.passes([name]) for name in needed.names):
+        return tally
+    text = ", ".join(filter(None, (progress, f"needs {needed.words()}")))
+    return tally._replace(opinion=with_progress(tally.opinion._replace(text=text), progress))
 
 
 def _is_owner_weightless(state: RunState, proposal: Proposal) -> bool:

@@ -31,7 +31,7 @@ from hexdag_lab.core.runs.region import LABEL, regions_of
 from hexdag_lab.core.runs.run import SETTLED, NodeRecord, NodeState, RunStatus
 from hexdag_lab.core.runs.steps import StepPlace
 
-from .needed import needed_for
+from .needed import needed_for, tally_of
 
 LONGEST_TEXT = 120  #: characters of a question
 MOST_NAMES = 5  #: that a sentence lists
@@ -237,7 +237,7 @@ def _undecided(state: RunState, id_: str) -> str:
     proposal = state.proposals.get(id_)
     if proposal is None or proposal.electorate is None:
         return f"waits for proposal {id_}"
-    tally = proposal.tally(state.policy_for(proposal), state.at)
+    tally = tally_of(state, proposal)
     unnamed = [name for name in tally.needs if name not in tally.text]  # mostly the text has them
     parts = [tally.text, f"needs {' or '.join(unnamed)}" if unnamed else ""]
     said = ", ".join(part for part in parts if part)
