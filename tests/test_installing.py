@@ -255,4 +255,5 @@ def test_a_light_installation_runs_votes_on_dask_the_widgets_and_a_queue(wheel: 
     assert not installed & {"jupyterlab", "matplotlib", "optuna", "scikit-learn", "scipy"}
     light_installation = Installation(str(programs / "python"), "", home)
     check_main_way(light_installation)
+    assert "a light installation" in " ".join(light_installation.output_of("doctor").split())
     assert "needs scikit-learn" in light_installation.output_of("check", "sales.ipynb", code=2)

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from hexdag_lab.cli.parser import Commands, screen
 from hexdag_lab.core.base.errors import HexdagError
-from hexdag_lab.core.base.wording import counted, size
+from hexdag_lab.core.base.wording import counted, listed, size
 from hexdag_lab.core.machine.queues.troubles import NO_LEADER
 from hexdag_lab.lab.run_index import GOING_ON, run_rows
 from hexdag_lab.ports import Store
@@ -38,6 +38,7 @@ PACKAGE = "hexdag-lab"
 MIN_FREE = 2**30  #: bytes that should be free on the disk of a local store
 TIMEOUT = 5.0  #: seconds for a scheduler to accept a connection
 ANSWER_TIMEOUT = 10.0  #: seconds for it or a worker to answer a question
+NOT_IN_LIGHT = ("jupyterlab", "matplotlib", "optuna", "scikit-learn", "scipy")
 
 
 class CheckResult(NamedTuple):
@@ -112,7 +113,11 @@ def _packages() -> Iterator[CheckResult]:
     """The required packages, and each extra. A missing extra is not a problem."""
     lacking = list(_lacking(""))
     fix = f"in a clone, run {sys.executable} -m pip install ." if lacking else ""
-    yield CheckResult("packages", "; ".join(lacking) or "all requirements are met", fix)
+    if sorted(lacking) == [f"{name} is not installed" for name in NOT_IN_LIGHT]:
+        text = f"a light installation, without {listed(NOT_IN_LIGHT)}. For all of them, {fix}"
+        yield CheckResult("packages", text, is_warning=True)
+    else:
+        yield CheckResult("packages", "; ".join(lacking) or "all requirements are met", fix)
     for extra in metadata.metadata(PACKAGE).get_all("Provides-Extra") or ():
         if extra != "dev":
             text = f"not installed; in a clone, run pip install '.[{extra}]'"
@@ -142,7 +147,7 @@ def _widgets() -> CheckResult:
     wanted = {"@jupyter-widgets/jupyterlab-manager": "jupyterlab_widgets", "anywidget": "anywidget"}
     lacking = [pip for name, pip in wanted.items() if not _has_extension(name)]
     if not lacking:
-        return CheckResult("widgets", "JupyterLab can display them")
+        return CheckResult("widgets", "their extensions for JupyterLab are installed")
     text = f"JupyterLab cannot find the extension of {' and '.join(lacking)}, so graphs in cells are static pictures"
     command = f"{sys.executable} -m pip install --force-reinstall {' '.join(lacking)}"
     return CheckResult("widgets", text, f"{command}, in the environment that JupyterLab runs in")
