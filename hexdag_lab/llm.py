@@ -32,6 +32,7 @@ from .agents.answers import (
     BallotAnswer,
     WordsAnswer,
     change_form,
+    count_steps,
     fills_form,
     most_new,
 )
@@ -675,6 +676,10 @@ class Proposes(Watcher):
         room = most_new(self.mind.plans, has_takers=_has_takers(state))
         return agent in state.seats and fills_form(change, _most_steps(state, agent, self.mind), room)
 
+    def is_at_limit(self, change: Changeset, state: RunState) -> bool:
+        room = most_new(self.mind.plans, has_takers=_has_takers(state))
+        return len(change.added) >= room or count_steps(change) >= _steps_in_form(state, self.mind)
+
     def wants(self, event: AnyEvent, agent: str, state: RunState) -> bool:
         # `Replies` is asked for these.
         if isinstance(event, ProposalRejected | BallotCast):
@@ -1038,10 +1043,14 @@ def _has_takers(state: RunState) -> bool:
     return any(seat.does for seat in state.seats.values())
 
 
+def _steps_in_form(state: RunState, mind: Mind) -> int:
+    if not mind.plans:
+        return MAX_STEPS
+    return MAX_TASKS_IN_PLAN if _has_takers(state) else MAX_STEPS_IN_PLAN
+
+
 def _most_steps(state: RunState, agent: str, mind: Mind) -> int:
-    most = MAX_STEPS_IN_PLAN if mind.plans else MAX_STEPS
-    if mind.plans and _has_takers(state):
-        most = MAX_TASKS_IN_PLAN
+    most = _steps_in_form(state, mind)
     caps = state.seats[agent].limits.nodes
     return most if caps is None else max(1, min(most, caps))
 

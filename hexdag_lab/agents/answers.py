@@ -122,13 +122,19 @@ def most_new(plans: bool, *, has_takers: bool) -> int:
     return MAX_TASKS_IN_PLAN if has_takers else MAX_NEW_IN_PLAN
 
 
+def count_steps(change: Changeset) -> int:
+    """Return how many steps an answer needs for a change. The edges into a new node are part of that node's step."""
+    added = set(change.added)
+    rewired = [(up, down) for up, down in change.edges if down not in added and {up, down}.isdisjoint(change.removed)]
+    return len(change.nodes) + len(rewired)
+
+
 def fills_form(change: Changeset, most_steps: int, most_new: int) -> bool:
     """Whether the answer that made a change had no room for another branch of the size of its own.
 
     A model that needs three nodes for each finding stops at six of eight."""
     added = set(change.added)
-    rewired = [(up, down) for up, down in change.edges if down not in added and {up, down}.isdisjoint(change.removed)]
-    steps = len(change.nodes) + len(rewired)
+    steps = count_steps(change)
     branches = len(added - {up for up, down in change.edges if down in added}) or steps
     if not branches:
         return False

@@ -99,10 +99,30 @@ def test_an_answer_that_fills_the_form_is_followed_by_another_call(watch: Any) -
 
 
 @pytest.mark.slow
-def test_a_model_that_always_fills_the_form_gets_no_more_calls_than_there_are_results(watch: Any) -> None:
+def test_one_result_may_need_several_answers(watch: Any) -> None:
+    sites = [f"site{number}" for number in range(8)]
+    run, prompts = watch(1, lambda prompt: inspecting([site for site in sites if f"'{site}'" not in prompt][:6]))
+    assert (len(prompts), run.result("report")) == (2, sites)
+
+
+@pytest.mark.slow
+def test_one_result_gets_one_call_if_its_answer_has_room_left(watch: Any) -> None:
+    _, prompts = watch(1, lambda prompt: inspecting([f"site{number}" for number in range(5)]))
+    assert len(prompts) == 1
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("results", "calls"), [(1, 3), (4, 4)])
+def test_a_model_that_always_fills_the_form_comes_to_rest(watch: Any, results: int, calls: int) -> None:
     names = iter(range(100))
-    _, prompts = watch(2, lambda prompt: inspecting([f"n{next(names)}" for _ in range(6)]))
-    assert len(prompts) == 2
+    run, prompts = watch(results, lambda prompt: inspecting([f"n{next(names)}" for _ in range(6)]))
+    assert (len(prompts), len(run.result("report"))) == (calls, 6 * calls)
+
+
+@pytest.mark.slow
+def test_a_model_that_repeats_its_full_answer_adds_the_work_once(watch: Any) -> None:
+    run, _ = watch(1, lambda prompt: inspecting([f"site{number}" for number in range(6)]))
+    assert len(run.dag) == len(["probe_0", "probe_1", "report"]) + 6
 
 
 def test_a_failure_of_that_call_is_one_failure(watch: Any) -> None:

@@ -63,6 +63,7 @@ from .stored_catalog import with_reloads
 T = TypeVar("T")
 VOTE_SECONDS = HOOK_SECONDS = ANSWER_SECONDS
 POLL_INTERVAL = 0.5  #: seconds between two checks whether another desk is alive, or a store answers again
+MAX_FULL_ANSWERS = 3  #: calls of a model that keeps filling its form, unless it has more results to answer
 AT_ONCE = 8  #: agents that are called at the same time; one that exceeds its timeout no longer counts
 
 
@@ -459,7 +460,7 @@ class AgentRunner:
         if not isinstance(watcher, watching.Watcher) or not watcher.piles_up(event, self._door.view(run).state):
             return await self._show_one(run, agent, own, event)
         pending = self._queues[run, agent]
-        calls = 0
+        calls, previous_work = 0, None
         while True:
             async with self._places.for_holder(self._door.view(run).state, agent):
                 state = self._door.view(run).state
@@ -469,12 +470,22 @@ class AgentRunner:
             if isinstance(answer, _Seen):
                 seen = answer
                 break
+            work = watching.work_in(answer)
+            if work == previous_work:  # asked for more, it has only repeated itself
+                seen = _Seen()
+                break
+            previous_work = work
             # Each proposal is named after one of the events. An earlier answer, also before a crash, has used some.
             unused = (each for each in pile if _proposal_id(run, agent, each.seq) not in state.proposals)
-            seen = await self._propose_answer(run, agent, next(unused, event), answer, pile)
             calls += 1
-            # There are never more calls than events, so a model that always fills its form comes to rest.
-            if seen.failure or calls == len(pile) or not watcher.is_full(answer, agent, state):
+            suffix = f".{calls}" if calls > len(pile) else ""
+            seen = await self._propose_answer(run, agent, next(unused, event), answer, pile, suffix)
+            # The calls are limited, so a model that always fills its form comes to rest.
+            if calls < len(pile):
+                has_more = watcher.is_full(answer, agent, state)
+            else:
+                has_more = calls < MAX_FULL_ANSWERS and watcher.is_at_limit(answer, state)
+            if seen.failure or not has_more:
                 break
             self._places.restart_holds(run, agent)
         _mark_answered(pending, pile)
@@ -529,23 +540,26 @@ class AgentRunner:
         return _Seen() if answer is None or answer.empty else answer
 
     async def _propose_answer(
-        self, run: str, agent: str, event: AnyEvent, answer: Changeset, pile: Sequence[AnyEvent] = ()
+        self, run: str, agent: str, event: AnyEvent, answer: Changeset, pile: Sequence[AnyEvent] = (), suffix: str = ""
     ) -> _Seen:
-        """Propose the change that `on_event` has returned. `pile`: all the events that it has answered with it."""
+        """Propose the change that `on_event` has returned.
+
+        `pile` has all the events that the change answers. `suffix` tells apart several proposals for one event."""
         try:
-            return _Seen(await self._propose(run, agent, event, answer, pile))
+            return _Seen(await self._propose(run, agent, event, answer, pile, suffix))
         except StoreUnavailable as error:  # no fault of the agent: its proposal is saved, or nobody can save it
             return _Seen(_text(error))
         except Exception as error:  # its change cannot be shipped
             return _Seen(_text(error), True)
 
     async def _propose(
-        self, run: str, agent: str, event: AnyEvent, answer: Changeset, pile: Sequence[AnyEvent] = ()
+        self, run: str, agent: str, event: AnyEvent, answer: Changeset, pile: Sequence[AnyEvent] = (), suffix: str = ""
     ) -> str:
         about = event.proposal
         cause = event.node or (about.id if isinstance(about, Proposal) else about) or ""
         cause = proposal_rules.REST if isinstance(event, RunFinished) else cause
-        return await self._send_proposal(run, agent, event.seq, answer, cause, answers=tuple(each.seq for each in pile))
+        answers = tuple(each.seq for each in pile)
+        return await self._send_proposal(run, agent, event.seq, answer, cause, answers=answers, suffix=suffix)
 
     async def _send_proposal(
         self,
@@ -556,12 +570,14 @@ class AgentRunner:
         cause: str,
         turn: int = 0,
         answers: tuple[int, ...] = (),
+        suffix: str = "",
     ) -> str:
         """Propose an agent's answer to the event `seq`. Returns why that was refused, if it was."""
         await asyncio.to_thread(check_printable, answer)
         changeset = await asyncio.to_thread(self._shipping.changeset, answer)
         replaces = answer.in_reply_to or ""
-        id_, reason = _proposal_id(run, agent, seq), encodable(checked_as(str, answer.reason or "", "the reason"))
+        id_ = _proposal_id(run, agent, seq) + suffix
+        reason = encodable(checked_as(str, answer.reason or "", "the reason"))
         message = ms.Propose(time.time(), id_, changeset, agent, reason, in_reply_to=replaces, cause=cause, turn=turn)
         message = checked(replace(message, title=as_title(answer.title), answers=answers))
         said = await _once_there(lambda: asyncio.wrap_future(self._door.command(run, message)))

@@ -6,6 +6,7 @@ from abc import ABC, abstractmethod
 from typing import Any
 
 from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.keys import spec_key
 from hexdag_lab.core.machine.events import AnyEvent
 from hexdag_lab.core.machine.state import RunState
 
@@ -27,4 +28,17 @@ class Watcher(ABC):
 
     @abstractmethod
     def is_full(self, change: Changeset, agent: str, state: RunState) -> bool:
-        """Whether its answer had no room for more, so that it may have left something out."""
+        """Whether its answer had no room for another such branch, so that it may have left something out."""
+
+    @abstractmethod
+    def is_at_limit(self, change: Changeset, state: RunState) -> bool:
+        """Whether its answer had no room for even one more step or node."""
+
+
+def work_in(change: Changeset) -> tuple[list[bytes], set[str]]:
+    """Return what a change would run, and the existing nodes that it connects, without the new nodes' names.
+
+    A model that repeats its answer gets new names each time, so the changes themselves never compare equal."""
+    node_keys = sorted(map(spec_key, change.new_specs.values()))
+    connected_nodes = {name for edge in change.edges for name in edge}
+    return node_keys, connected_nodes.difference(change.added)
