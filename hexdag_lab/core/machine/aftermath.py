@@ -10,7 +10,7 @@ from hexdag_lab.core.proposals.proposal import Proposal
 
 from . import events as ev
 from .discussion import turns
-from .proposals.apply_proposal import MOVED, end, refit
+from .proposals.apply_proposal import MOVED, end, rebase_proposal
 from .proposals.proposals import settle
 from .step import Step
 
@@ -42,11 +42,11 @@ def follow_proposals(step: Step) -> None:
 
 
 def _rebase_open_changes(step: Step) -> None:
-    """Rebase each open change of the graph on the latest version. `refit` ends a change that conflicts with it."""
+    """Rebase each open change of the graph on the latest version. A change that conflicts with it ends."""
     for id_ in step.state.open:
         proposal = step.state.proposals[id_]
         if proposal.changes_graph and not proposal.terminal and not step.state.is_suspended(proposal):
-            refit(step, proposal, MOVED)
+            rebase_proposal(step, proposal, MOVED)
 
 
 def _end_suspension(step: Step, edit: Proposal) -> None:
@@ -62,5 +62,5 @@ def _end_suspension(step: Step, edit: Proposal) -> None:
         why = f"{edit.by} has edited it, and {edit.id} takes its place"
         end(step, ev.ProposalSuperseded, original.id, why, edit.by, other=edit.id)
     elif not step.state.is_suspended(original):
-        refit(step, original, MOVED)  # rebases it, since the graph may have moved on meanwhile
+        rebase_proposal(step, original, MOVED)  # the graph may have moved on meanwhile
         settle(step, original.id)  # the ballots so far may already decide it

@@ -158,11 +158,13 @@ class Estimate:
         Returns:
             The reason; empty if the approval covers it.
         """
-        # Each pair is (P50, P90). The work counts only if its estimate rests on measurements (`known`).
-        if now.spend[0] > ENVELOPE * self.spend[1]:
-            return f"it is now likely to cost {now.spend[0]:.2f}, and {self.spend[1]:.2f} (P90) was voted on"
-        if self.known and now.work[0] > ENVELOPE * self.work[1]:
-            return f"it is now likely to take {now.work[0]:.1f} s of work, and {self.work[1]:.1f} (P90) was voted on"
+        likely_cost, approved_cost = now.spend[0], self.spend[1]  # each pair is (P50, P90)
+        if likely_cost > ENVELOPE * approved_cost:
+            return f"it is now likely to cost {likely_cost:.2f}, and {approved_cost:.2f} (P90) was voted on"
+        # The work counts only if the approved estimate rested on measurements (`known`).
+        likely_work, approved_work = now.work[0], self.work[1]
+        if self.known and likely_work > ENVELOPE * approved_work:
+            return f"it is now likely to take {likely_work:.1f} s of work, and {approved_work:.1f} (P90) was voted on"
         return ""
 
 
@@ -604,47 +606,62 @@ def effect_digest(changeset: Changeset, effect: Effect) -> bytes:
 def objection(approved: tuple[Changeset, Effect], current: tuple[Changeset, Effect]) -> str:
     """Return why the approval of one (change, effect) does not cover the current one; empty if it does.
 
-    The approval covers the same change, if work, cost and loss have not grown beyond `ENVELOPE`. Which attempts are
-    lost does not count, because on a busy run they differ after every vote.
+    An approval covers the same change, as long as its work, cost and lost work stay within `ENVELOPE` times what the
+    voters saw. It does not matter which attempts are lost, because on a busy run they differ after every vote.
     """
-    if approved[0].digest != current[0].digest:
+    approved_change, approved_effect = approved
+    current_change, current_effect = current
+    if approved_change.digest != current_change.digest:  # the rebase has dropped a part
         return "part of it is in the graph already"
-    return _more(approved[1], current[1])
+    return _why_too_large(approved_effect, current_effect)
 
 
-def _more(before: Effect, after: Effect) -> str:
+def _why_too_large(before: Effect, after: Effect) -> str:
     """Why more is lost, or likely to be spent, than an approval covers."""
     if after.lost > covered(before.lost):
         return f"it now throws away {after.lost:.0f} s of work, and {before.lost:.0f} s was voted on"
-    was, will = before.estimate, after.estimate
-    return "" if was is None or will is None else was.objection(will)
+    if before.estimate is None or after.estimate is None:
+        return ""
+    return before.estimate.objection(after.estimate)
 
 
-def asked_again(proposal: Proposal, change: Changeset, effect: Effect) -> tuple[str, tuple[str, ...]]:
-    """Return why an approved proposal needs another vote with its present effect, and who has to vote again.
+class NewVote(NamedTuple):
+    """Why an approved proposal has to be voted on again, and by whom. Without `voters`, everybody votes again."""
 
-    The reason is empty if the approval stands. A reason without names means that everybody votes again. Each yes covers
-    what its voter was shown, with some room, or else the limits that the voter has set.
+    why: str
+    voters: tuple[str, ...] = ()
+
+
+def vote_on_larger_effect(proposal: Proposal, change: Changeset, effect: Effect) -> NewVote | None:
+    """Return a new vote if the present change and effect exceed what was approved; None if the approval covers them.
+
+    Each yes covers what its voter was shown, with a margin, or else the limits that the voter has put on the ballot.
     """
-    assert proposal.effect is not None
-    # A study's proposal has no deadline, and the run goes on meanwhile. So more lost work is no reason for a new vote,
-    # as long as the change does nothing to a node that the voters were not shown.
-    if proposal.evidence is not None and effect.verbs().items() <= proposal.effect.verbs().items():
-        effect = replace(effect, lost=0.0, estimate=None)
-    approved, voted_effect = (proposal.changeset, proposal.effect), proposal.effect
+    voted_effect = proposal.effect
+    assert voted_effect is not None
+    effect_without_figures = replace(effect, lost=0.0, estimate=None)
+    # A study's proposal (it has `evidence`) has no deadline, and the run goes on meanwhile. So larger figures are no
+    # reason for a new vote, as long as the voters were shown all that now happens to each node.
+    if proposal.evidence is not None and effect.verbs().items() <= voted_effect.verbs().items():
+        effect = effect_without_figures
+
     approvals = [ballot for ballot in proposal.ballots if ballot.choice is Choice.APPROVE and ballot.present]
     if all(ballot.most_lost is None and ballot.most_cost is None for ballot in approvals):
-        return objection(approved, (change, effect)), ()
-    # Some voters have set limits of their own. So first compare only the change itself, and then the effect for each
-    # yes.
-    if why := objection(approved, (change, replace(effect, lost=0.0, estimate=None))):
-        return why, ()
-    objections = {ballot.voter: why for ballot in approvals if (why := _beyond(ballot, voted_effect, effect))}
-    is_everybody = len(objections) == len(approvals)
-    return next(iter(objections.values()), ""), () if is_everybody else tuple(objections)
+        why = objection((proposal.changeset, voted_effect), (change, effect))
+        return NewVote(why) if why else None
+
+    # Some voters have limits of their own. Another change concerns everybody, but the figures are compared per voter.
+    if why := objection((proposal.changeset, voted_effect), (change, effect_without_figures)):
+        return NewVote(why)
+    reasons = {ballot.voter: why for ballot in approvals if (why := _why_not_covered(ballot, voted_effect, effect))}
+    if not reasons:
+        return None
+    first_reason = next(iter(reasons.values()))
+    is_everybody = len(reasons) == len(approvals)
+    return NewVote(first_reason, () if is_everybody else tuple(reasons))
 
 
-def _beyond(ballot: Ballot, before: Effect, now: Effect) -> str:
+def _why_not_covered(ballot: Ballot, before: Effect, now: Effect) -> str:
     """Why a yes does not cover an effect; empty if it does."""
     if ballot.most_lost is not None and now.lost > ballot.most_lost:
         lost = f"{now.lost:.0f}" if now.lost >= 10 else f"{now.lost:.1f}"
@@ -652,12 +669,12 @@ def _beyond(ballot: Ballot, before: Effect, now: Effect) -> str:
     cost = max(float(now.cost), now.estimate.spend[0] if now.estimate else 0.0)
     if ballot.most_cost is not None and cost > ballot.most_cost:
         return f"it is now likely to cost {cost:.2f}, and {ballot.voter} accepts {ballot.most_cost:g} at most"
-    seen, will = before, now
+    # A voter's own limit replaces the usual margin, so the figure that it limits is left out of the usual comparison.
     if ballot.most_lost is not None:
-        will = replace(will, lost=0.0)
-    if ballot.most_cost is not None and will.estimate is not None:
-        will = replace(will, estimate=replace(will.estimate, spend=(0.0, 0.0)))
-    return _more(seen, will)
+        now = replace(now, lost=0.0)
+    if ballot.most_cost is not None and now.estimate is not None:
+        now = replace(now, estimate=replace(now.estimate, spend=(0.0, 0.0)))
+    return _why_too_large(before, now)
 
 
 def made_by(by: str, proposal: Proposal | None) -> str:

@@ -345,7 +345,7 @@ class ProposalView:
     @property
     def waits(self) -> tuple[str, ...]:
         """The nodes that have to finish before the approved proposal is applied."""
-        return apply_proposal.waiting(self._state, self._proposal)
+        return apply_proposal.still_awaited_nodes(self._state, self._proposal)
 
     @property
     def conflict(self) -> Conflict | None:

@@ -10,8 +10,8 @@ from hexdag_lab.core.base.wording import (
     span,
 )
 from hexdag_lab.core.dag.conflict import Conflict
-from hexdag_lab.core.machine.proposals.apply_proposal import keeps_ballots, waiting
-from hexdag_lab.core.machine.proposals.impact import reaches_further
+from hexdag_lab.core.machine.proposals.apply_proposal import keeps_ballots, still_awaited_nodes
+from hexdag_lab.core.machine.proposals.impact import discards_unforeseen_work
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.steps.unmarked_tools import describe_unmarked
 from hexdag_lab.core.machine.studies.opening import extensions_of, terms_of
@@ -42,7 +42,7 @@ def standing(state: RunState, proposal: Proposal, viewer: str = "") -> tuple[str
         notes += [f"the edit {edit}"] if (edit := edit_in_words(state, proposal)) else []
     if proposal.state is ProposalState.OPEN and proposal.why:
         notes.append(f"needs a new vote, earlier ballots no longer count: {clean(proposal.why, 200)}")
-    if held := waiting(state, proposal):
+    if held := still_awaited_nodes(state, proposal):
         notes.append(f"approved, waits for {first_few(held, 3)}")
     elif proposal.apply_from != "now" and not proposal.terminal:
         notes.append(f"to be applied {_FROM.get(proposal.apply_from, proposal.apply_from.replace(':', ' '))}")
@@ -231,7 +231,7 @@ def _revalidated(state: RunState, proposal: Proposal) -> str:
     made = plan(state.dag, rebased.target, rebased, state.nodes.get, state.cleanups)
     if made.refusals:
         return f"would be rejected now: {made.refusals[0].message}"
-    if reaches_further(state, proposal, made.losses):
+    if discards_unforeseen_work(state, proposal, made.losses):
         return "would now discard more work than it says here; if approved, it needs a new vote"
     if since := _begun_since(proposal, made):
         return f"would now also discard the work of {first_few(since, 4)}"

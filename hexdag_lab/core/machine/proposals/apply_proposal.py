@@ -3,10 +3,14 @@
 An approval is bound to the effect of the proposal: the net change, how much work it discards, and its likely cost. The
 effect is computed again when the proposal is applied. If it is larger than what was approved, the proposal needs a new
 vote. An approved proposal can also wait for a node or for the current wave.
+
+To *rebase* a change is to fit it to the latest version, as in git. The *pool* is the workers with their queue. A node
+is *submitted ahead* if the pool has it before it can start; the pool then starts it without asking again.
 """
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import replace
 
 from hexdag_lab.core.base.frozen import FrozenDict
@@ -25,39 +29,43 @@ from hexdag_lab.core.machine.steps.passes import may_be_outdated
 from hexdag_lab.core.machine.studies.opening import take_over
 from hexdag_lab.core.machine.studies.requests import pass_on_review
 from hexdag_lab.core.machine.trials.trials import use_results
-from hexdag_lab.core.proposals.proposal import Check, Effect, Proposal, ProposalState, asked_again
+from hexdag_lab.core.proposals.proposal import Check, Effect, NewVote, Proposal, ProposalState, vote_on_larger_effect
 from hexdag_lab.core.runs.inputs import readers
 from hexdag_lab.core.runs.run import SETTLED, NodeState, RunStatus
 from hexdag_lab.core.votes.agent import LAB
 from hexdag_lab.core.votes.ballot import Choice
 from hexdag_lab.core.votes.policies.people import opinion_of
-from hexdag_lab.core.votes.policy import Verdict
+from hexdag_lab.core.votes.policy import Electorate, Policy, Verdict
 
 from .checks import CHECKS, examine
 from .conflicts import cause_of, next_step, rival_of, taken_subgraph
 from .electorate import acting_tasks
 from .generated_names import free_names
-from .impact import busy, reaches_further
+from .impact import busy, discards_unforeseen_work
 from .late_inputs import with_rerun_risks
 from .new_code import with_late_nodes, with_present_code
-from .other_results import refreshed_by
+from .other_results import reruns_due_to_edits
 from .outcomes import reaches_objective
 from .param_merging import with_merged_params
-from .restored_results import outdated_results
+from .restored_results import stale_restored_nodes
 
-MOVED = LAB  #: who decided, if no person had to: the graph had changed, or a budget was raised
+MOVED = LAB  #: named as the decider if the run has moved on: the graph has changed, or a budget was raised
 
 
-def waits_of(state: RunState, proposal: Proposal) -> tuple[str, ...]:
-    """Return the unsettled nodes that have to finish before a proposal that is approved now can be applied."""
+def _nodes_to_await(state: RunState, proposal: Proposal) -> tuple[str, ...]:
+    """Return the nodes that have to finish before a proposal that is approved now can be applied."""
     if proposal.apply_from == "now":
         return ()
     if proposal.apply_from == "wave":
         wave = current_wave(state)
-        names = sorted(name for name in state.nodes if state.dag.level(name) == wave)
-    else:  # "after:NODE"
-        names = [proposal.apply_from.partition(":")[2]]
-    return tuple(node for node in names if node in state.nodes and state.nodes[node].state not in SETTLED)
+        return _unfinished(state, sorted(name for name in state.nodes if state.dag.level(name) == wave))
+    _, _, node = proposal.apply_from.partition(":")  # "after:NODE"
+    return _unfinished(state, [node])
+
+
+def _unfinished(state: RunState, names: Iterable[str]) -> tuple[str, ...]:
+    """Return the named nodes that are still in the graph, and have not ended."""
+    return tuple(name for name in names if name in state.nodes and state.nodes[name].state not in SETTLED)
 
 
 def approve(step: Step, proposal: Proposal, why: str) -> None:
@@ -66,42 +74,44 @@ def approve(step: Step, proposal: Proposal, why: str) -> None:
     If the change has to wait for some nodes, the nodes that it touches are held back, so that they do not start with a
     definition that is about to change.
     """
+    awaited_nodes = _nodes_to_await(step.state, proposal)
+    held_nodes: tuple[str, ...] = ()
+    if awaited_nodes:
+        change = proposal.changeset
+        # `handling` has the nodes with `running=` or `finished=`. They may start: the change says what happens then.
+        held_nodes = tuple(name for name in change.touches if name in step.state.dag and name not in change.handling)
+    by = voters(proposal)
+    step.emit(ev.ProposalApproved, proposal=proposal.id, why=why, by=by, waits=awaited_nodes, holds=held_nodes)
+    if held_nodes:
+        _take_back_held_nodes(step, held_nodes, why=f"{proposal.id} will change it")
+
+
+def _take_back_held_nodes(step: Step, names: tuple[str, ...], why: str) -> None:
+    """Take held nodes back from the pool if they were submitted ahead, since the pool would start them."""
     state = step.state
-    awaited_nodes = waits_of(state, proposal)
-    change = proposal.changeset
-    # A node with `running=` or `finished=` may start, because the change says what then happens to its work.
-    touched_nodes = (name for name in change.touches if name in state.dag and name not in change.handling)
-    held_nodes = tuple(touched_nodes) if awaited_nodes else ()
-    step.emit(
-        ev.ProposalApproved, proposal=proposal.id, why=why, by=voters(proposal), waits=awaited_nodes, holds=held_nodes
-    )
-    if not held_nodes:
-        return
-    # Take back the held nodes that were submitted ahead, or the pool would start them. Those with side effects stay,
-    # because they may have begun without a report so far, and must not begin twice.
-    all_held_nodes = held_for_changes(step.state)
-    unstarted_nodes = [
-        name for name in held_nodes if name in all_held_nodes and state.nodes[name].submitted and not busy(state, name)
-    ]
-    step.take_back(
-        [name for name in unstarted_nodes if not state.dag.nodes[name].effects], f"{proposal.id} will change it"
-    )
+    # `held_for_changes` leaves out the nodes that have to run before the change can be applied.
+    held_nodes = held_for_changes(state)
+    queued_nodes = [name for name in names if name in held_nodes and _is_queued_in_pool(state, name)]
+    # A node with side effects stays. It may have begun without a report so far, and must not begin twice.
+    step.take_back([name for name in queued_nodes if not state.dag.nodes[name].effects], why)
 
 
-def waiting(state: RunState, proposal: Proposal) -> tuple[str, ...]:
-    """The nodes that a proposal still waits for. Removed nodes do not count, nor nodes that wait for this proposal
-    themselves, directly or through an upstream."""
-    # A tool's call waits if its node has got new code or inputs, and has not made that call again so far. The node may
-    # never make it, and "applied" would promise that the call runs.
+def _is_queued_in_pool(state: RunState, name: str) -> bool:
+    return state.nodes[name].submitted and not busy(state, name)
+
+
+def still_awaited_nodes(state: RunState, proposal: Proposal) -> tuple[str, ...]:
+    """Return the nodes that an approved proposal still waits for; without any, it can be applied."""
+    # A tool's call waits for its node, if that node has got new code or inputs and has not repeated the call so far.
+    # The node may never repeat it, and the state APPLIED would promise that the call runs.
     if proposal.call is not None and may_be_outdated(state, proposal.id):
         return (proposal.call.node,)
-    unsettled_nodes = [
-        name for name in proposal.waits if name in state.nodes and state.nodes[name].state not in SETTLED
-    ]
-    return tuple(name for name in unsettled_nodes if not _waits_itself(state, proposal.id, name))
+    # A node that waits for this very proposal does not count, or the two would wait for each other for ever.
+    unfinished_nodes = _unfinished(state, proposal.waits)
+    return tuple(name for name in unfinished_nodes if not _waits_for_proposal(state, proposal.id, name))
 
 
-def _waits_itself(state: RunState, id_: str, node: str) -> bool:
+def _waits_for_proposal(state: RunState, id_: str, node: str) -> bool:
     """Whether a node, or an upstream that it still needs, is suspended until this proposal is decided."""
     dag, nodes = state.dag, state.nodes
     needed = reached([node], lambda name: (up for up in dag.dependencies(name) if nodes[up].state not in SETTLED))
@@ -129,39 +139,49 @@ def deciders(proposal: Proposal) -> str:
     return proposal.decided_by
 
 
-def refit(step: Step, proposal: Proposal, by: str) -> Changeset | None:
+def rebase_proposal(step: Step, proposal: Proposal, by: str) -> Changeset | None:
     """Return an open proposal's change, rebased on the latest version; None if the change cannot go on as it is.
 
-    In that case, this function has ended the proposal, because it conflicts or is already applied. Or it has restarted
-    the vote, because the change now has code or parameters that the voters have not seen.
+    With None, this function has ended the proposal, because it conflicts or is already applied. Or it has restarted
+    the vote, because the change now has code or parameters that the voters have not seen. `by` is named as the decider.
     """
+    # Another change may have taken a node name that the lab had generated for this one.
     if new_names := free_names(step.state, proposal):
         step.emit(ev.ProposalRenamed, proposal=proposal.id, names=FrozenDict(new_names))
         proposal = step.state.proposals[proposal.id]
+
+    # Bring in the code that others have reloaded since, and the parameters that they have set.
     reloaded_change = with_present_code(step.state, proposal)
     if isinstance(reloaded_change, Conflict):
-        conflict(step, proposal, reloaded_change, by)
+        end_in_conflict(step, proposal, reloaded_change, by)
         return None
     merged_change = with_merged_params(step.state, replace(proposal, changeset=reloaded_change), step.takes_params)
+
     rebased = merged_change.rebase(step.state.dag)
     if isinstance(rebased, Conflict):
-        conflict(step, proposal, rebased, by)
-    elif (clash := taken_subgraph(step.state, rebased)) is not None:
-        conflict(step, proposal, clash, by)
+        end_in_conflict(step, proposal, rebased, by)
+    elif (name_conflict := taken_subgraph(step.state, rebased)) is not None:
+        end_in_conflict(step, proposal, name_conflict, by)
     elif rebased.empty:
         end(step, ev.ProposalSuperseded, proposal.id, "already applied", by)
-    elif reloaded_change is not proposal.changeset:
-        why = f"it now has the {'nodes' if reloaded_change.reloads else 'reloaded code'} of v{step.state.version}"
-        _restart_vote(step, proposal, rebased, why, is_merged=True)
-    elif merged_change is not proposal.changeset:
-        nodes = ", ".join(
-            name for name in merged_change.changed if merged_change.nodes[name] != proposal.changeset.nodes[name]
-        )
-        why = f"v{step.state.version} has other parameters for {nodes}, and it keeps them"
+    elif why := _describe_update(step.state.version, proposal.changeset, reloaded_change, merged_change):
         _restart_vote(step, proposal, rebased, why, is_merged=True)
     else:
         return rebased
     return None
+
+
+def _describe_update(
+    version: int, voted_change: Changeset, reloaded_change: Changeset, merged_change: Changeset
+) -> str:
+    """Say which code or parameters a change has taken over from `version`; empty if it has taken none."""
+    # Reloading and merging each return the very same object if they have nothing to bring in.
+    if reloaded_change is not voted_change:
+        return f"it now has the {'nodes' if reloaded_change.reloads else 'reloaded code'} of v{version}"
+    if merged_change is not voted_change:
+        names = [name for name in merged_change.changed if merged_change.nodes[name] != voted_change.nodes[name]]
+        return f"v{version} has other parameters for {', '.join(names)}, and it keeps them"
+    return ""
 
 
 def keeps_ballots(state: RunState, rebased: Changeset, voted: Changeset) -> bool:
@@ -179,32 +199,32 @@ def apply_change(step: Step, id_: str, by: str) -> None:
     The run may have moved on since the vote, so the change is rebased and checked again. A failed check rejects the
     proposal, and a larger effect restarts the vote.
     """
-    rebased = refit(step, step.state.proposals[id_], by)
+    rebased = rebase_proposal(step, step.state.proposals[id_], by)
     if rebased is None:
         return None
     proposal = step.state.proposals[id_]
-    # `_needs_new_vote` wants a new vote if `rebased` differs from `proposal.changeset`. Two differences are harmless,
-    # so this local copy of the proposal takes them over. First, the rebase has dropped parts that the run already has.
-    if keeps_ballots(step.state, rebased, proposal.changeset):
-        proposal = replace(proposal, changeset=rebased)
-    # Second, a reload also covers the nodes that were added with the old code during the vote.
+
+    # `approved_change` is what the ballots cover. It includes a rebase that only drops parts which the run has already.
+    approved_change = proposal.changeset
+    if keeps_ballots(step.state, rebased, approved_change):
+        approved_change = rebased
+    # A reload gives a function new code. Its ballots also cover the function's nodes that were added during the vote.
     if rebased.reloads:
         widened_change = with_late_nodes(step.state, rebased, proposal)
         if isinstance(widened_change, Conflict):
-            return conflict(step, proposal, widened_change, by)
-        # If the two already differ in another way, that difference has to remain and cause a new vote.
-        if rebased.digest == proposal.changeset.digest:
-            proposal = replace(proposal, changeset=widened_change)
+            return end_in_conflict(step, replace(proposal, changeset=approved_change), widened_change, by)
+        if rebased.digest == approved_change.digest:  # any other difference has to remain, and cause a new vote
+            approved_change = widened_change
         rebased = widened_change
+    proposal = replace(proposal, changeset=approved_change)
+
     effect, checks = examine(step.state, rebased, id_, step.at, proposal)
     failed_checks = [check for check in checks if not check.ok]
     if failed_checks:
         return reject_since_vote(step, id_, failed_checks[0])
-    why, voters_to_ask = _needs_new_vote(step, proposal, rebased, effect)
-    if why:
-        return _restart_vote(step, proposal, rebased, why, asks=voters_to_ask)
-    _commit_version(step, proposal, rebased, effect, by)
-    return None
+    if new_vote := _needed_new_vote(step, proposal, rebased, effect):
+        return _restart_vote(step, proposal, rebased, new_vote.why, asks=new_vote.voters)
+    return _commit_version(step, proposal, rebased, effect, by)
 
 
 def _restart_vote(
@@ -230,68 +250,70 @@ def _restart_vote(
     step.effects += missing_votes(step.state.proposals[proposal.id])
 
 
-def _needs_new_vote(step: Step, proposal: Proposal, rebased: Changeset, effect: Effect) -> tuple[str, tuple[str, ...]]:
-    """Return why the approval does not cover the change's present effect, and which voters have to vote again.
-
-    The reason is empty if the approval stands. A reason without names means that everybody votes again. Where a fact
-    has changed, the policy is asked whether the same ballots would still pass: with a yes, or with no objection (NONE).
-    """
+def _needed_new_vote(step: Step, proposal: Proposal, rebased: Changeset, effect: Effect) -> NewVote | None:
+    """Return the vote that an approved change needs, now that it has `effect`; None if its approval stands."""
     assert proposal.electorate is not None
-    if rebased.digest == proposal.changeset.digest and reaches_further(step.state, proposal, effect.losses):
-        return "it now throws away other work than was voted on", ()
-    if effect.cost > proposal.electorate.cost:  # a policy may want a person from some cost on
-        electorate_at_new_cost = replace(proposal.electorate, cost=effect.cost)
-        opinion = opinion_of(step.state.policy_for(proposal), proposal.cast(), electorate_at_new_cost, step.at)
-        if opinion.verdict not in (Verdict.YES, Verdict.NONE):
-            return f"it now costs {float(effect.cost):g}, and for that the policy needs other votes", ()
+    is_same_change = rebased.digest == proposal.changeset.digest
+    if is_same_change and discards_unforeseen_work(step.state, proposal, effect.losses):
+        return NewVote("it now throws away other work than was voted on")
+    if why := _why_ballots_fall_short(step, proposal, rebased, effect):
+        return NewVote(why)
+    # The voters on a person's note to a node were told that the node, and those below it, may have to run again. So
+    # more lost work is no reason for a new vote, as long as the cost has not risen.
+    is_loss_foreseen = bool(rebased.noted) and effect.cost <= proposal.electorate.cost
+    if not is_loss_foreseen and (new_vote := vote_on_larger_effect(proposal, rebased, effect)):
+        return new_vote
+    return _vote_on_new_risk(step.state, proposal, effect)
+
+
+def _why_ballots_fall_short(step: Step, proposal: Proposal, rebased: Changeset, effect: Effect) -> str:
+    """Return which fact has changed so that the policy no longer accepts the same ballots; empty if none has."""
+    state, electorate = step.state, proposal.electorate
+    assert electorate is not None
+
+    def passes(policy: Policy, new_facts: Electorate) -> bool:
+        opinion = opinion_of(policy, proposal.cast(), new_facts, step.at)
+        return opinion.verdict in (Verdict.YES, Verdict.NONE)  # NONE: no rule applies, so none objects
+
+    # A policy may want a person from some cost on.
+    if effect.cost > electorate.cost and not passes(state.policy_for(proposal), replace(electorate, cost=effect.cost)):
+        return f"it now costs {float(effect.cost):g}, and for that the policy needs other votes"
     # A reload now also covers the nodes that were added during the vote, and those may have other owners.
-    if rebased.reloads and rebased.touches != proposal.electorate.touches:
-        electorate_with_late_nodes = replace(proposal.electorate, touches=rebased.touches)
-        if opinion_of(step.state.policy, proposal.cast(), electorate_with_late_nodes, step.at).verdict not in (
-            Verdict.YES,
-            Verdict.NONE,
-        ):
-            return "it now reloads further nodes, and for those the policy needs other votes", ()
+    has_late_nodes = bool(rebased.reloads) and rebased.touches != electorate.touches
+    if has_late_nodes and not passes(state.policy, replace(electorate, touches=rebased.touches)):
+        return "it now reloads further nodes, and for those the policy needs other votes"
     # Agents alone may change a queue only after a valid test on its past cases, and that test may be outdated by now.
-    if why := why_person_decides(step.state, proposal):
-        electorate_with_person = replace(proposal.electorate, needs_person=why)
-        if opinion_of(step.state.policy, proposal.cast(), electorate_with_person, step.at).verdict not in (
-            Verdict.YES,
-            Verdict.NONE,
-        ):
-            return why, ()
-    # The voters on a note were told that its node, and the nodes below it, may have to run again. So more lost work is
-    # no reason for a new vote, as long as the cost has not risen.
-    if rebased.noted and effect.cost <= proposal.electorate.cost:
-        return _needs_person_now(step, proposal, effect)
-    why, voters_to_ask = asked_again(proposal, rebased, effect)
-    return (why, voters_to_ask) if why else _needs_person_now(step, proposal, effect)
+    why = why_person_decides(state, proposal)
+    if why and not passes(state.policy, replace(electorate, needs_person=why)):
+        return why
+    return ""
 
 
-def _needs_person_now(step: Step, proposal: Proposal, effect: Effect) -> tuple[str, tuple[str, ...]]:
-    """Return why people have to vote on a risk that has arisen since the vote, and the names of those people.
-
-    The reason is empty if there is no new risk. The ballots of agents stand in either case.
-    """
-    old_electorate = proposal.electorate
+def _vote_on_new_risk(state: RunState, proposal: Proposal, effect: Effect) -> NewVote | None:
+    """Return a new vote for the people, if an agent's change has a risk that it lacked when the vote opened."""
+    old_electorate = proposal.electorate  # it lists the risks that the voters were shown
     assert old_electorate is not None
-    new_electorate = with_rerun_risks(step.state, proposal, effect, old_electorate)
+    new_electorate = with_rerun_risks(state, proposal, effect, old_electorate)
     people = tuple(seat.id for seat in old_electorate.seats if seat.human)
-    # A new risk is one that the electorate did not list when the vote opened.
-    if new_repeats := [name for name in new_electorate.repeated if name not in old_electorate.repeated]:
-        return f"{', '.join(new_repeats)} would now run again, and has side effects or was set by hand", people
-    has_person_approved = any(ballot.choice is Choice.APPROVE for ballot in proposal.ballots_of_people)
-    if new_electorate.often_rerun and not old_electorate.often_rerun and not has_person_approved:
-        return f"{proposal.proposer} has made {', '.join(new_electorate.often_rerun)} run again three times", people
-    if (
-        tasks := [name for name in acting_tasks(step.state, proposal) if name not in old_electorate.risky]
-    ) and not has_person_approved:
-        return f"the agent of {', '.join(tasks)} can now act without a vote", people
-    return "", ()
+
+    repeated_nodes = [name for name in new_electorate.repeated if name not in old_electorate.repeated]
+    if repeated_nodes:
+        why = f"{', '.join(repeated_nodes)} would now run again, and has side effects or was set by hand"
+        return NewVote(why, people)
+    # The other two risks only require that some person has approved.
+    if any(ballot.choice is Choice.APPROVE for ballot in proposal.ballots_of_people):
+        return None
+    if new_electorate.often_rerun and not old_electorate.often_rerun:
+        why = f"{proposal.proposer} has made {', '.join(new_electorate.often_rerun)} run again three times"
+        return NewVote(why, people)
+    risky_tasks = [name for name in acting_tasks(state, proposal) if name not in old_electorate.risky]
+    if risky_tasks:
+        return NewVote(f"the agent of {', '.join(risky_tasks)} can now act without a vote", people)
+    return None
 
 
 def reject_since_vote(step: Step, id_: str, broken: Check) -> None:
-    end(step, ev.ProposalRejected, id_, f"since the vote, {said(broken)}", CHECKS, broken=broken)
+    end(step, ev.ProposalRejected, id_, f"since the vote, {message_with_fix(broken)}", CHECKS, broken=broken)
 
 
 def relieve(step: Step, by: str, why: str) -> None:
@@ -307,70 +329,75 @@ def relieve(step: Step, by: str, why: str) -> None:
 def _commit_version(step: Step, proposal: Proposal, rebased: Changeset, effect: Effect, by: str) -> None:
     """Record an approved change as the next version of the graph, and resume whatever waited for the decision."""
     assert proposal.effect is not None
-    # The event repeats the effect only if the effect differs from the one that the voters saw.
-    has_moved_on = effect.verbs() != proposal.effect.verbs() or effect.not_undone != proposal.effect.not_undone
-    has_moved_on = has_moved_on or effect.reopened != proposal.effect.reopened
+    version = step.state.version + 1
+    is_queue = step.state.queue is not None
     step.emit(
         ev.ProposalApplied,
         proposal=proposal.id,
         why=step.state.proposals[proposal.id].why,
         by=by,
-        version=step.state.version + 1,
+        version=version,
         lost=effect.lost,
-        effect=effect if has_moved_on else None,
+        effect=None if _affects_same_nodes(effect, proposal.effect) else effect,  # None: as the voters saw it
     )
-    _make_room(step, rebased, effect)
+    _withdraw_obsolete_attempts(step, rebased, effect)
     step.emit(
-        ev.VersionCommitted, version=step.state.version + 1, changeset=rebased, proposal=proposal.id, by=proposal.by,
-        reason=proposal.reason, restarted=effect.restart, rerun=effect.rerun,
+        ev.VersionCommitted,
+        version=version,
+        changeset=rebased,
+        proposal=proposal.id,
+        by=proposal.by,
+        reason=proposal.reason,
+        restarted=effect.restart,
+        rerun=effect.rerun,
+        # If the change can make the run's objective worse, the new score will show which voters were right.
         scored=bool(proposal.ballots) and reaches_objective(step.state, rebased, effect),
-        refreshed=refreshed_by(step.state, rebased), is_watched=step.state.queue is not None,
-        outdated=outdated_results(step.state, rebased), counts_groups=step.state.queue is not None,
-    )  # fmt: skip
-    step.act(ef.Publish(step.state.version, rebased))
-    # If a study or a trial has already run the new nodes, use their results. A study also hears of the decision.
-    take_over(step, proposal)
-    pass_on_review(step, proposal.id)
-    use_results(step, proposal.id)
+        refreshed=reruns_due_to_edits(step.state, rebased),
+        outdated=stale_restored_nodes(step.state, rebased),
+        # A queue's change gets a verdict on later cases. Old journals lack these two flags, and replay without them.
+        is_watched=is_queue,
+        counts_groups=is_queue,
+    )
+    step.act(ef.Publish(version, rebased))
+    take_over(step, proposal)  # use the results that a study has already computed for the new nodes
+    pass_on_review(step, proposal.id)  # tell that study of the decision
+    use_results(step, proposal.id)  # likewise the results of a trial before the vote
     resume(step, proposal.id, ProposalState.APPLIED)
 
 
-def _make_room(step: Step, rebased: Changeset, effect: Effect) -> None:
-    """Take back from the pool the attempts that the new version makes obsolete.
+def _affects_same_nodes(effect: Effect, other: Effect) -> bool:
+    return (effect.verbs(), effect.not_undone, effect.reopened) == (other.verbs(), other.not_undone, other.reopened)
 
-    These are the attempts whose work the change discards, the attempts that were submitted ahead with a definition or
-    an input that now changes, and the attempts that were chained below either kind.
-    """
-    nodes = step.state.nodes
-    discarded_nodes = [node for node in (*effect.restart, *effect.cancel, *effect.rerun) if node in nodes]
-    rewired_nodes = {down for _, down in rebased.edges if down in nodes}
-    input_readers = readers(step.state.dag, step.state.inputs, rebased)
-    touched_nodes = rewired_nodes.union(
-        name for name in (*rebased.nodes, *rebased.results, *input_readers) if name in nodes
-    )
-    # A submitted map has been told which items it may leave out, and a change of its notes outdates that list.
-    touched_nodes.update(
-        name for name in rebased.notes if name in nodes and step.state.dag.nodes[name].each is not None
-    )
-    # Early nodes are in the pool, but have not begun.
-    early_nodes = [node for node in touched_nodes if nodes[node].submitted and not busy(step.state, node)]
-    # A node that runs before its upstream's result is accepted was chained to an input that it may lose here.
-    early_nodes += [
-        node for node in rewired_nodes if nodes[node].submitted and busy(step.state, node) and nodes[node].unmet
-    ]
-    withdrawn_nodes = {
-        *step.submitted_below([*discarded_nodes, *early_nodes, *rebased.results, *rebased.notes]),
-        *early_nodes,
-    } - set(discarded_nodes)
+
+def _withdraw_obsolete_attempts(step: Step, rebased: Changeset, effect: Effect) -> None:
+    """Take back from the pool the attempts that the new version makes obsolete."""
+    state = step.state
+    # The voters have agreed that these nodes lose their work. `VersionCommitted` records that.
+    discarded_nodes = [name for name in (*effect.restart, *effect.cancel, *effect.rerun) if name in state.nodes]
+    # The others were only submitted too early: the change alters them, or a node above them.
+    early_nodes = _submitted_too_early(state, rebased)
+    dependent_nodes = step.submitted_below([*discarded_nodes, *early_nodes, *rebased.results, *rebased.notes])
+    withdrawn_nodes = sorted({*early_nodes, *dependent_nodes} - set(discarded_nodes))
     if withdrawn_nodes:
-        step.recall(sorted(withdrawn_nodes))
-        step.emit(
-            ev.AttemptsWithdrawn, nodes=tuple(sorted(withdrawn_nodes)), why=f"changed in v{step.state.version + 1}"
-        )
+        step.recall(withdrawn_nodes)
+        step.emit(ev.AttemptsWithdrawn, nodes=tuple(withdrawn_nodes), why=f"changed in v{state.version + 1}")
     step.recall(discarded_nodes)
 
 
-def conflict(step: Step, proposal: Proposal, clash: Conflict, by: str) -> None:
+def _submitted_too_early(state: RunState, change: Changeset) -> set[str]:
+    """Return the nodes that were submitted ahead with a definition or an input that the change alters."""
+    nodes = state.nodes
+    rewired_nodes = {down for _, down in change.edges if down in nodes}
+    input_readers = readers(state.dag, state.inputs, change)
+    # A submitted map has been told which items it may leave out, and a change of its notes outdates that list.
+    noted_maps = [name for name in change.notes if name in nodes and state.dag.nodes[name].each is not None]
+    altered_nodes = {*rewired_nodes, *change.nodes, *change.results, *input_readers, *noted_maps}
+    queued_nodes = {name for name in altered_nodes if name in nodes and _is_queued_in_pool(state, name)}
+    # The pool may start a node before the lab has accepted its inputs (`unmet`). A rewired node may lose such an input.
+    return queued_nodes | {name for name in rewired_nodes if nodes[name].submitted and nodes[name].unmet}
+
+
+def end_in_conflict(step: Step, proposal: Proposal, clash: Conflict, by: str) -> None:
     """Ends a proposal that conflicts with the graph, and tells the authors of both changes."""
     rival = rival_of(step.state, proposal, clash)
     authors = {proposal.by} if rival is None else {proposal.by, rival.by}
@@ -396,13 +423,13 @@ def missing_votes(proposal: Proposal) -> list[ef.AskVote]:
     """Return a request for each agent or reviewer that still has to vote; none unless the vote is open."""
     if proposal.state is not ProposalState.OPEN or proposal.electorate is None:
         return []
-    excluded_ids = {proposal.electorate.proposer, *proposal.cast()}
-    seats = (seat for seat in proposal.electorate.seats if seat.votes is not None and seat.id not in excluded_ids)
-    agents = [*(seat.id for seat in seats), *proposal.awaited_reviewers]
-    return [ef.AskVote(proposal.id, agent) for agent in agents]
+    excluded_ids = {proposal.electorate.proposer, *proposal.cast()}  # the proposer, and those who have voted
+    # Only a member with a vote function (`seat.votes`) can be asked.
+    agents = [seat.id for seat in proposal.electorate.seats if seat.votes is not None and seat.id not in excluded_ids]
+    return [ef.AskVote(proposal.id, agent) for agent in (*agents, *proposal.awaited_reviewers)]
 
 
-def said(check: Check) -> str:
+def message_with_fix(check: Check) -> str:
     """A failed check, with its fix."""
     return f"{check.message}; {check.fix}"
 

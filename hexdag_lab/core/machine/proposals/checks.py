@@ -1,6 +1,10 @@
 """The effect of a change on the work of a run, and the checks that no vote can overrule.
 
 Each failed check names the node, the rule and the fix. Nothing is decided here.
+
+`rebased` is a change that has been fitted to the latest version, and `rebased.target` is the graph after it. A *spec*
+is a node's definition. A `Plan` lists the nodes that the change starts, restarts, cancels or runs again. A member's
+*seat* has its role and its *caps*, the limits of `hx.Caps`.
 """
 
 from __future__ import annotations
@@ -8,6 +12,7 @@ from __future__ import annotations
 from dataclasses import fields, replace
 from fractions import Fraction
 
+from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.dag.catalog import has_plain_params, key_of, least_cost
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.dag import unbound_params
@@ -30,7 +35,7 @@ from hexdag_lab.core.votes.agent import EXECUTOR, Seat
 from hexdag_lab.core.votes.ballot import Choice
 
 from .absences import MAX_REPEATS, failed_for_absence
-from .impact import effect_now, effect_of, gains
+from .impact import added_and_spared_specs, effect_now, effect_of
 
 CHECKS = "checks"  #: who decided, if a check did
 
@@ -44,33 +49,42 @@ def examine(
     """
     assert rebased.target is not None
     change_plan = plan(state.dag, rebased.target, rebased, state.nodes.get, state.cleanups)
-    # The rebase would have failed on a cycle, so this check has already passed.
-    checks = [Check("acyclic", True, "no cycle")]
-    checks += [
-        Check(refusal.rule, False, refusal.message, refusal.node, refusal.fix) for refusal in change_plan.refusals
-    ]
-    if not change_plan.refusals:
-        checks.append(Check("frozen", True, "touches nothing that runs or has finished, or says so"))
+    checks = [Check("acyclic", True, "no cycle")]  # the rebase would have failed on a cycle
+    checks += _begun_work_checks(change_plan)
     checks += _input_checks(state, rebased)
     checks += _capability_checks(state, rebased)
     checks += _agent_checks(state, rebased)
     checks += subgraph_checks(state, rebased)
     if state.queue is not None:
-        checks += _of_queue(state, rebased)
-        # A stage is a node that runs once for each case, so the effect does not list it as started or cancelled.
-        stages = {*graph_of(state).stages, *split_graph(rebased.target, state.queue.terms.source).stages}
-        start, cancel = (
-            tuple(name for name in names if name not in stages) for names in (change_plan.start, change_plan.cancel)
-        )
-        change_plan = replace(change_plan, start=start, cancel=cancel)
+        checks += _queue_checks(state, rebased)
+        change_plan = _without_stages(state, rebased, change_plan)
     if voted_proposal is None:
         effect = effect_of(state, rebased, change_plan, seed, at)
     else:
         effect = effect_now(state, rebased, change_plan, voted_proposal, at)
-    return effect, (*checks, *_budget_checks(state, rebased, change_plan, effect, at, voted_proposal is None))
+    checks += _budget_checks(state, rebased, change_plan, effect, at, is_before_vote=voted_proposal is None)
+    return effect, tuple(checks)
 
 
-def _of_queue(state: RunState, rebased: Changeset) -> list[Check]:
+def _begun_work_checks(change_plan: Plan) -> list[Check]:
+    """Return a failed check for each running or finished node that the change may not touch, or else a passed one."""
+    failures = [
+        Check(refusal.rule, False, refusal.message, refusal.node, refusal.fix) for refusal in change_plan.refusals
+    ]
+    return failures or [Check("frozen", True, "touches nothing that runs or has finished, or says so")]
+
+
+def _without_stages(state: RunState, rebased: Changeset, change_plan: Plan) -> Plan:
+    """Return a queue's plan without its stages. They run once for each case, so no change starts or cancels them."""
+    assert rebased.target is not None
+    new_stages = split_graph(rebased.target, queue_of(state).terms.source).stages
+    stages = {*graph_of(state).stages, *new_stages}
+    start = tuple(name for name in change_plan.start if name not in stages)
+    cancel = tuple(name for name in change_plan.cancel if name not in stages)
+    return replace(change_plan, start=start, cancel=cancel)
+
+
+def _queue_checks(state: RunState, rebased: Changeset) -> list[Check]:
     """The failed checks of a change that a queue cannot take: an unfit graph, or a value for its source or a stage."""
     assert rebased.target is not None
     source = queue_of(state).terms.source
@@ -85,29 +99,32 @@ def _of_queue(state: RunState, rebased: Changeset) -> list[Check]:
 
 def _input_checks(state: RunState, rebased: Changeset) -> list[Check]:
     """Return a failed check for each required parameter that the change leaves unfilled, or else one passed check."""
-    assert rebased.target is not None
-    touched_nodes = {*rebased.added, *rebased.changed, *(down for _, down in rebased.edges)}
-    inputs, failures = inputs_after(state.inputs, rebased), []
-    # A queue's cases fill the parameter of that name, although they are neither a node nor an input.
-    if state.queue is not None and state.queue.terms.source not in rebased.target:
+    target = rebased.target
+    assert target is not None
+    inputs = inputs_after(state.inputs, rebased)
+    # A queue passes each case to the parameter that is named like its source, so that name counts as an input.
+    if state.queue is not None and state.queue.terms.source not in target:
         inputs = inputs.updated({state.queue.terms.source: NOTHING})
-    # Any node may read an input of the run, so a change of those has all nodes checked.
-    for name in sorted(rebased.target if rebased.inputs else touched_nodes):
-        entry = rebased.target.entries.get(name)
-        for param in unbound_params(entry, inputs) if entry else ():
-            text = f"{name}: nothing fills its parameter {param!r}"
-            fix = f"add an edge that fills it, or params={{{param!r}: …}}"
-            if entry is not None and param == entry.spec.each:
-                text = f"{name}: there is no node or input {param!r} with its items"
-                fix = f"add a node named {param!r}"
-            failures.append(Check("inputs", False, text, name, fix))
+    affected_nodes = {*rebased.added, *rebased.changed, *(down for _, down in rebased.edges)}
+    if rebased.inputs:  # any node may read an input of the run
+        affected_nodes = set(target)
+    entries = [target.entries[name] for name in sorted(affected_nodes) if name in target.entries]
+    failures = [_missing_input(entry.spec, param) for entry in entries for param in unbound_params(entry, inputs)]
     return failures or [Check("inputs", True, "every required parameter is filled")]
+
+
+def _missing_input(spec: NodeSpec, param: str) -> Check:
+    if param == spec.each:  # the list that a map goes through
+        text = f"{spec.name}: there is no node or input {param!r} with its items"
+        return Check("inputs", False, text, spec.name, f"add a node named {param!r}")
+    text = f"{spec.name}: nothing fills its parameter {param!r}"
+    return Check("inputs", False, text, spec.name, f"add an edge that fills it, or params={{{param!r}: …}}")
 
 
 def _capability_checks(state: RunState, rebased: Changeset) -> list[Check]:
     """Return a failed check for each new node that no worker can run, or else one passed check.
 
-    A node whose region is cut off passes, because the run waits for that region.
+    A node passes if it asks for a region of workers that is only unreachable at present, because the run waits for it.
     """
     failures = []
     for name, spec in rebased.new_specs.items():
@@ -142,57 +159,78 @@ def _task_checks(state: RunState, spec: NodeSpec) -> list[Check]:
 
 
 def subgraph_checks(state: RunState, rebased: Changeset) -> list[Check]:
-    """Return a failed check for each subgraph of the change whose name the graph already uses.
-
-    A revert may use the name, to complete a subgraph that has lost some of its nodes.
-    """
+    """Return a failed check for each subgraph of the change whose name the graph already uses."""
     assert rebased.target is not None
+    current_subgraphs = state.versions[-1].subgraphs
     failures = []
-    for name, nodes in sorted(rebased.subgraphs.items()):
-        existing_nodes = [node for node in state.versions[-1].subgraphs.get(name, ()) if node in rebased.target]
-        is_restored = any(version.subgraphs.get(name) == nodes for version in state.versions)
-        if existing_nodes and not (is_restored and set(existing_nodes) <= set(nodes)):
-            text = f"the graph already has a subgraph {name!r}, with {existing_nodes[0]}"
-            failures.append(Check("subgraph", False, text, name, "give this one another name"))
+    for name, new_members in sorted(rebased.subgraphs.items()):
+        # The name is in use as long as a node of the present subgraph remains in the graph.
+        old_members = [node for node in current_subgraphs.get(name, ()) if node in rebased.target]
+        if not old_members:
+            continue
+        # A revert may give a subgraph back the nodes that it has lost.
+        has_existed = any(version.subgraphs.get(name) == new_members for version in state.versions)
+        if has_existed and set(old_members) <= set(new_members):
+            continue
+        text = f"the graph already has a subgraph {name!r}, with {old_members[0]}"
+        failures.append(Check("subgraph", False, text, name, "give this one another name"))
     return failures
 
 
 def cap_checks(state: RunState, seat: Seat, proposal: Proposal) -> list[Check]:
-    """Return the checks of a proposal against its proposer's limits: caps, the catalog, and no repeated change.
+    """Return the checks of a new proposal against the limits of its proposer, whose seat is `seat`.
 
-    These checks run only once, when the proposal is made.
+    Unlike the checks of `examine`, these are not repeated when the proposal is applied.
     """
-    caps, checks = seat.limits, []
-    # The renewal of an expired proposal does not count as a further one.
-    proposal_count = sum(other.by == seat.id and not other.renews for other in state.proposals.values())
+    return [
+        *_count_checks(state, seat, proposal),
+        *_cost_checks(state, seat, proposal),
+        *_catalog_checks(state, seat, proposal),
+        *_repetition_checks(state, seat, proposal),
+    ]
+
+
+def _count_checks(state: RunState, seat: Seat, proposal: Proposal) -> list[Check]:
+    """Return a failed check for each cap that is exceeded: on proposals, on nodes, or on a chain of proposals."""
+
+    def check_cap(name: str, limit: int | None, count: int, unit: str) -> list[Check]:
+        if limit is None or count <= limit:
+            return []
+        text = f"{seat.id} may have at most {limit} {unit}, and this makes {count}"
+        return [Check("caps", False, text, "", f"hx.Agent({seat.id!r}, …, caps=hx.Caps({name}={count}))")]
+
+    # A proposal that only renews an expired one is not counted, and passes even if the cap is reached.
+    earlier_count = sum(other.by == seat.id and not other.renews for other in state.proposals.values())
+    proposal_count = 0 if proposal.renews else earlier_count + 1
     node_count = len(proposal.changeset.added) + len(proposal.changeset.changed)
-    for name, unit, count in (
-        ("proposals", "proposals in a run", 0 if proposal.renews else proposal_count + 1),
-        ("nodes", "nodes in a proposal", node_count),
-        ("depth", "proposals that cause one another", proposal.depth),
-    ):
-        limit = getattr(caps, name)
-        if limit is not None and count > limit:
-            text = f"{seat.id} may have at most {limit} {unit}, and this makes {count}"
-            checks.append(Check("caps", False, text, "", f"hx.Agent({seat.id!r}, …, caps=hx.Caps({name}={count}))"))
-    checks += _cost_checks(state, seat, proposal)
-    checks += _catalog_checks(state, seat, proposal)
-    may_repeat = seat.human or proposal.fix is not None  # the user may want a fix after all
-    if not may_repeat and (twin := _same_plan(state, proposal)) is not None:
-        text = f"{seat.id} has proposed the same change before: {twin.id} is {twin.state}"
-        checks.append(Check("same-plan", False, text, "", "propose something else, or let a person propose it"))
-    return checks
+    return [
+        *check_cap("proposals", seat.limits.proposals, proposal_count, "proposals in a run"),
+        *check_cap("nodes", seat.limits.nodes, node_count, "nodes in a proposal"),
+        *check_cap("depth", seat.limits.depth, proposal.depth, "proposals that cause one another"),
+    ]
+
+
+def _repetition_checks(state: RunState, seat: Seat, proposal: Proposal) -> list[Check]:
+    """Return a failed check if an agent repeats one of its own proposals."""
+    # A person may repeat a proposal. So may `hx.check`, since the user may want a rejected fix after all.
+    if seat.human or proposal.fix is not None:
+        return []
+    earlier_proposal = _find_repeated_proposal(state, proposal)
+    if earlier_proposal is None:
+        return []
+    text = f"{seat.id} has proposed the same change before: {earlier_proposal.id} is {earlier_proposal.state}"
+    return [Check("same-plan", False, text, "", "propose something else, or let a person propose it")]
 
 
 def _cost_checks(state: RunState, seat: Seat, proposal: Proposal) -> list[Check]:
     """Return a failed check if an agent would exceed its cap on cost; its applied and open proposals count too."""
-    cost, limit = Fraction(0) if proposal.effect is None else proposal.effect.cost, seat.limits.cost
-    if limit is None or not cost:
+    limit = seat.limits.cost
+    if limit is None or proposal.effect is None or not proposal.effect.cost:
         return []
-    earlier_proposals = [
-        other for other in state.proposals.values() if other.by == seat.id and other.state not in _CAME_TO_NOTHING
-    ]
-    total = cost + sum((other.effect.cost for other in earlier_proposals if other.effect is not None), Fraction(0))
+    total = proposal.effect.cost
+    for other in state.proposals.values():
+        if other.by == seat.id and other.state not in _CAME_TO_NOTHING and other.effect is not None:
+            total += other.effect.cost
     if total <= limit:
         return []
     text = f"{seat.id} may start work for {float(limit):g}, and with this it would be {float(total):g}"
@@ -206,36 +244,40 @@ _CAME_TO_NOTHING = frozenset({
 
 
 def _catalog_checks(state: RunState, seat: Seat, proposal: Proposal) -> list[Check]:
-    """Return the checks that an agent which may only build from the catalog has done so; none for other members.
-
-    Each new node has to be an operation of the catalog, and must not declare a lower cost than the catalog does.
-    """
+    """Check that an agent which is limited to the catalog adds only its operations, and does not understate a cost."""
     if not seat.catalogued:
         return []
     failures = []
     for name, spec in sorted(proposal.changeset.new_specs.items()):
-        # Three things need no operation: a planner's new parameters for an existing node, a new prompt for one, and a
-        # task for a member that says what it does.
-        if seat.plans and _only_sets_params(state.dag.nodes.get(name), spec):
-            continue
-        if spec.code.has_new_prompt and name in state.dag:  # a person has to approve it
-            continue
-        if _is_offered_task(state, spec):
+        if _is_allowed_without_catalog(state, seat, name, spec):
             continue
         catalog_cost = least_cost(state.operations, spec)
         if catalog_cost is None:
-            names = ", ".join(sorted(state.operations)[:8]) or "nothing"
-            text = f"{name} is not an operation of the catalog, and {seat.id} may add nothing else; it has {names}"
-            fix = "hx.Lab(catalog=hx.Catalog(…)) before the run starts"
-            if state.queue is not None:
-                fix = f"lab.queue({state.run!r}).propose_rules(catalog=hx.Catalog(…))"
-            failures.append(Check("operation", False, text, name, fix))
+            failures.append(_not_in_catalog(state, seat, name))
         elif spec.cost < catalog_cost:
             text = (
                 f"{name} says that it costs {float(spec.cost):g}, and in the catalog it costs {float(catalog_cost):g}"
             )
             failures.append(Check("operation", False, text, name, "keep the catalog's cost"))
     return failures or [Check("operation", True, "built from the catalog")]
+
+
+def _is_allowed_without_catalog(state: RunState, seat: Seat, name: str, spec: NodeSpec) -> bool:
+    """Return whether a node brings no new code: it only gets a planner's parameters or a new prompt, or is a task."""
+    if seat.plans and _only_sets_params(state.dag.nodes.get(name), spec):
+        return True
+    if spec.code.has_new_prompt and name in state.dag:  # a person has to approve the prompt
+        return True
+    return _is_offered_task(state, spec)
+
+
+def _not_in_catalog(state: RunState, seat: Seat, node: str) -> Check:
+    examples = ", ".join(sorted(state.operations)[:8]) or "nothing"
+    text = f"{node} is not an operation of the catalog, and {seat.id} may add nothing else; it has {examples}"
+    fix = "hx.Lab(catalog=hx.Catalog(…)) before the run starts"
+    if state.queue is not None:
+        fix = f"lab.queue({state.run!r}).propose_rules(catalog=hx.Catalog(…))"
+    return Check("operation", False, text, node, fix)
 
 
 def _is_offered_task(state: RunState, spec: NodeSpec) -> bool:
@@ -252,7 +294,7 @@ def _only_sets_params(old: NodeSpec | None, new: NodeSpec) -> bool:
     return (key_of(old), old.blob, old.cost) == (key_of(new), new.blob, new.cost)
 
 
-def _same_plan(state: RunState, proposal: Proposal) -> Proposal | None:
+def _find_repeated_proposal(state: RunState, proposal: Proposal) -> Proposal | None:
     """An earlier proposal of the same change by the same agent that is open, was voted down, or ran nodes again.
 
     An applied change of nodes or edges can only come again if it was undone since, and that is allowed."""
@@ -298,39 +340,47 @@ def _is_sent_back(proposal: Proposal) -> bool:
 def _budget_checks(
     state: RunState, rebased: Changeset, change_plan: Plan, effect: Effect, at: float, is_before_vote: bool
 ) -> list[Check]:
-    """Return the check that the work which a change adds fits into the remaining budget; none without a budget.
-
-    A change that adds nothing always fits. Time is only estimated before the vote.
-    """
+    """Return the check that the work which a change adds fits into the remaining budget; none without a budget."""
     limits = state.budget
     if limits is None:
         return []
+    # A map whose cost for one item is above the budget for one item could run nothing.
     if state.queue is None and (refusal := refusal_of_maps(limits, rebased.new_specs.values())):
         return [Check("budget", False, refusal.message, "", refusal.fix)]
-    # The change needs what it adds, less the unstarted work that it removes or replaces.
-    added_specs, spared_specs = gains(state, rebased, change_plan)
-    extra_cost = sum((s.cost for s in added_specs), Fraction(0)) - sum((s.cost for s in spared_specs), Fraction(0))
-    extra_nodes = len(rebased.added) - sum(_unbegun(state, name) for name in rebased.removed)
-    shortfall = changed(wanted(state), extra_cost, extra_nodes).beyond(limits)
-    extra_seconds = _too_late(state, limits, effect, at) if is_before_vote else None
-    # Only count a shortfall to which this change contributes.
+
+    added_specs, spared_specs = added_and_spared_specs(state, rebased, change_plan)
+    extra_cost = _total_cost(added_specs) - _total_cost(spared_specs)
+    extra_nodes = len(rebased.added) - sum(_has_not_begun(state, name) for name in rebased.removed)
+    need_without_change = wanted(state)
+    excess = changed(need_without_change, extra_cost, extra_nodes).beyond(limits)
+    # A change fails only on a limit to which it adds. Time is an estimate, and is checked only before the vote.
     shortfall = Budget(
-        extra_seconds, shortfall.cost if extra_cost > 0 else None, shortfall.nodes if extra_nodes > 0 else None
+        seconds=_seconds_over_limit(state, limits, effect, at) if is_before_vote else None,
+        cost=excess.cost if extra_cost > 0 else None,
+        nodes=excess.nodes if extra_nodes > 0 else None,
     )
+    return [_describe_budget_check(state, limits, shortfall, added_specs)]
+
+
+def _total_cost(specs: list[NodeSpec]) -> Fraction:
+    return sum((spec.cost for spec in specs), Fraction(0))
+
+
+def _describe_budget_check(state: RunState, limits: Budget, shortfall: Budget, added_specs: list[NodeSpec]) -> Check:
+    """Return the check for a shortfall, which passes if that is empty. A failed check names the dearest new node."""
     # A node's `cost=` may be in the user's own units, so the text then names no currency.
     in_dollars = counts_dollars(state) and not any(spec.cost for spec in added_specs)
     budget = limits.describe(in_dollars=in_dollars)
     if shortfall.empty:
-        return [Check("budget", True, f"within the budget of {budget}")]
+        return Check("budget", True, f"within the budget of {budget}")
     dearest_node = max(added_specs, key=lambda spec: (spec.cost, spec.name)).name if added_specs else ""
-    arguments = ", ".join(
-        f"{f.name}={float(n):g}" for f in fields(shortfall) if (n := getattr(shortfall, f.name)) is not None
-    )
+    amounts = {field.name: getattr(shortfall, field.name) for field in fields(shortfall)}
+    arguments = ", ".join(f"{name}={float(amount):g}" for name, amount in amounts.items() if amount is not None)
     text = f"it needs {shortfall} more than the budget of {budget}"
-    return [Check("budget", False, text, dearest_node, f"run.raise_budget({arguments}) first")]
+    return Check("budget", False, text, dearest_node, f"run.raise_budget({arguments}) first")
 
 
-def _too_late(state: RunState, limits: Budget, effect: Effect, at: float) -> float | None:
+def _seconds_over_limit(state: RunState, limits: Budget, effect: Effect, at: float) -> float | None:
     """By how many seconds a change is likely (P50) to make the run exceed its time; None if it is not."""
     estimate = effect.estimate
     if limits.seconds is None or estimate is None or not estimate.known or estimate.later[0] <= 0:
@@ -339,21 +389,22 @@ def _too_late(state: RunState, limits: Budget, effect: Effect, at: float) -> flo
     return total_seconds - limits.seconds if total_seconds > limits.seconds else None
 
 
-def _unbegun(state: RunState, name: str) -> bool:
+def _has_not_begun(state: RunState, name: str) -> bool:
     rec = state.nodes[name]
     return not rec.started and rec.state not in SETTLED
 
 
-def landing_check(state: RunState, apply_from: str) -> Check | None:
-    """Return a failed check unless `apply_from` is "now", "wave" or "after:NODE" with a known node; else None."""
-    kind, _, node = apply_from.partition(":")
-    if apply_from in ("now", "wave") or (kind == "after" and (node in state.nodes or node in state.gone)):
+def refusal_of_apply_from(state: RunState, apply_from: str) -> Refused | None:
+    """Return a refusal unless `apply_from` is "now", "wave", or "after:NODE" with a present or removed node."""
+    if apply_from in ("now", "wave"):
         return None
-    some_nodes = ", ".join(sorted(state.nodes)[:5])
-    text = (
-        f"there is no node {node!r} to wait for"
-        if kind == "after"
-        else f"{apply_from!r} is not a time at which a change can be applied"
-    )
-    fix = f'use "now", "wave", or "after:NODE" with one of {some_nodes}, …' if some_nodes else 'use "now" or "wave"'
-    return Check("apply-from", False, text, node, fix)
+    kind, _, node = apply_from.partition(":")
+    if kind != "after":
+        text = f"{apply_from!r} is not a time at which a change can be applied"
+    elif node in state.nodes or node in state.gone:
+        return None
+    else:
+        text = f"there is no node {node!r} to wait for"
+    examples = ", ".join(sorted(state.nodes)[:5])
+    fix = f'use "now", "wave", or "after:NODE" with one of {examples}, …' if examples else 'use "now" or "wave"'
+    return Refused(text, rule="apply-from", fix=fix)

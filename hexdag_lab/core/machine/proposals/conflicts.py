@@ -18,17 +18,21 @@ from .lineage import has_revisions_left, may_try_again
 MAX_PARAMS = 3  #: in a sentence
 
 
-def reused_name(state: RunState, proposal: Proposal) -> Conflict | None:
-    """Return a conflict if a new edge ends at a node that was removed, and whose name another node has taken.
+def conflict_over_reused_name(state: RunState, proposal: Proposal) -> Conflict | None:
+    """Return a conflict if a new edge connects a node that was removed, and whose name another node has taken.
 
-    The latest graph alone would show only an edit of that node, so the versions in between are searched.
+    Say the proposal connects `fit` as of v1, v2 removes `fit`, and v3 adds another `fit`. From v1 to v3 that looks like
+    a mere edit of the node, so the versions in between are searched.
     """
     change = proposal.changeset
-    base_dag, *later_dags = (version.dag for version in state.versions[proposal.base - 1 :])
-    for name in sorted({name for edge in change.edges_added for name in edge} - change.nodes.keys()):
-        if name not in base_dag or name not in state.dag or base_dag.nodes[name].digest == state.dag.nodes[name].digest:
+    base_dag = state.versions[proposal.base - 1].dag
+    later_versions = state.versions[proposal.base :]
+    connected_nodes = {name for edge in change.edges_added for name in edge if name not in change.nodes}
+    for name in sorted(connected_nodes):
+        if name not in base_dag or name not in state.dag:
             continue
-        if any(name not in dag for dag in later_dags):
+        is_different = base_dag.nodes[name].digest != state.dag.nodes[name].digest
+        if is_different and any(name not in version.dag for version in later_versions):
             return Conflict("remove-vs-change", (name,), "connects it", "it was replaced by another node")
     return None
 

@@ -1,4 +1,7 @@
-"""The voters of a proposal, and the facts that policies use. Both are fixed when voting opens, but people can join."""
+"""The voters of a proposal, and the facts that policies use. Both are fixed when voting opens, but people can join.
+
+Together they are the `Electorate`, whose docstring explains each fact. A *seat* is a member with its role and limits.
+"""
 
 from __future__ import annotations
 
@@ -6,6 +9,7 @@ from dataclasses import replace
 from fractions import Fraction
 
 from hexdag_lab.core.dag.catalog import HIGH, operation_of
+from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.code.source.text_nodes import is_text
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.tasks import is_task, taker_of
@@ -26,25 +30,24 @@ from .outcomes import trust_now
 
 
 def plain_electorate(state: RunState, proposal: Proposal) -> Electorate:
-    """Return the voters on a proposal: all members except observers and the proposal's authors.
+    """Return the voters on a proposal, without the facts that depend on its kind.
 
-    The voters' earned trust is included if the policy uses trust.
+    All members vote, except observers, the proposer, the agents of a proposing study, and an agent that gets a note.
     """
     proposer = proposing_member(state, proposal)
-    authors = {proposer, *agents_of_study(state, proposal), *_readers_of_note(state, proposal)}
-    seats = tuple(
-        seat for name, seat in sorted(state.seats.items()) if seat.role is not Role.OBSERVER and name not in authors
-    )
-    weights = trust_now(state).earned(seats) if state.policy.learns() else Earned()
+    excluded_ids = {proposer, *agents_of_study(state, proposal), *_readers_of_note(state, proposal)}
+    members = [seat for _, seat in sorted(state.seats.items())]
+    seats = tuple(seat for seat in members if seat.role is not Role.OBSERVER and seat.id not in excluded_ids)
+    earned_trust = trust_now(state).earned(seats) if state.policy.learns() else Earned()
     return Electorate(
         seats,
         proposer,
         state.owner,
-        proposal.at,
-        additive=False,
-        earned=weights,
-        rule_changes=len(state.earlier_rules),
-        counts_owners_no=True,
+        opened_at=proposal.at,
+        additive=False,  # only a change of the graph can be one that merely adds nodes
+        earned=earned_trust,
+        rule_changes=len(state.earlier_rules),  # tells under which of a queue's rules the vote has opened
+        counts_owners_no=True,  # False only in journals up to release 0.9
     )
 
 
@@ -57,12 +60,15 @@ def _readers_of_note(state: RunState, proposal: Proposal) -> list[str]:
 def proposing_member(state: RunState, proposal: Proposal) -> str:
     """Return the member who may not vote on a proposal because it is their own; empty if there is none.
 
-    Fixes, and nodes without an agent, propose under the name "executor". If a user's agent has that name too, the agent
-    has not written those proposals, and keeps its vote.
+    That is `proposal.by`, with one exception. The lab files the fixes of `hx.check`, and the proposals of nodes without
+    an agent, under the name "executor". A user's agent that happens to have this name has not written them.
     """
     seat = state.seats.get(proposal.by)
-    if proposal.by != EXECUTOR or seat is None or seat.is_built_in or not (proposal.node or proposal.fix):
+    is_users_executor = proposal.by == EXECUTOR and seat is not None and not seat.is_built_in
+    is_from_node_or_fix = bool(proposal.node or proposal.fix)
+    if not (is_users_executor and is_from_node_or_fix):
         return proposal.by
+    # The user's agent is the author only if the proposing node is assigned to it.
     spec = state.dag.nodes.get(proposal.node or "")
     return EXECUTOR if spec is not None and spec.agent == EXECUTOR else ""
 
@@ -93,34 +99,43 @@ def electorate_of_increase(state: RunState, proposal: Proposal, cost: Fraction) 
 
 def electorate_of_change(state: RunState, proposal: Proposal) -> Electorate:
     """Return the voters on a change of the graph, with the facts that policies use, such as its cost and risks."""
-    changeset, effect = proposal.changeset, proposal.effect
-    added_nodes = set(changeset.added)
-    # A change is additive if it only adds nodes and edges into them, so that no existing node is affected.
-    is_additive = added_nodes.issuperset(changeset.nodes) and all(down in added_nodes for _, down in changeset.edges)
-    is_additive = is_additive and not (changeset.results or changeset.inputs or changeset.reloads or changeset.notes)
-    cost = effect.cost if effect is not None else Fraction(0)
-    risky_nodes = _risky(state, proposal)
+    effect = proposal.effect
+    study_evidence = proposal.evidence  # None unless a study has made the proposal
+    risky_nodes = _nodes_needing_person(state, proposal)
     electorate = replace(
         plain_electorate(state, proposal),
-        cost=cost,
-        additive=is_additive,
-        touches=changeset.touches,
+        cost=effect.cost if effect is not None else Fraction(0),
+        additive=_only_adds_nodes(proposal.changeset),
+        touches=proposal.changeset.touches,
         risky=risky_nodes,
+        # These two are parts of `risky`, and let the voters read which risk a node has.
         new_prompts=tuple(name for name in risky_nodes if _gets_only_prompts(state, proposal, name)),
-        measured=proposal.evidence is not None,
         acting_tasks=acting_tasks(state, proposal),
+        measured=study_evidence is not None,
         fixes_file=proposal.fix is not None,
     )
     if effect is not None:
         electorate = with_rerun_risks(state, proposal, effect, electorate)
     if state.queue is not None:
         electorate = _for_queue(state, proposal, electorate)
-    # A study's proposal (it has `evidence`) needs the vote of a person who has not written a part of it.
-    return electorate if proposal.evidence is None else _with_authors(state, electorate, proposal.evidence.authors)
+    if study_evidence is not None:  # it needs the vote of a person who has not written a part of it
+        electorate = _with_authors(state, electorate, study_evidence.authors)
+    return electorate
+
+
+def _only_adds_nodes(change: Changeset) -> bool:
+    """Return whether a change only adds nodes and edges into them, so that no existing node is affected."""
+    if change.results or change.inputs or change.reloads or change.notes:
+        return False
+    added_nodes = set(change.added)
+    return added_nodes.issuperset(change.nodes) and all(down in added_nodes for _, down in change.edges)
 
 
 def _for_queue(state: RunState, proposal: Proposal, electorate: Electorate) -> Electorate:
-    """A cell that runs again must not reach real cases unseen. A revert or a rerun brings nothing new."""
+    """Return the electorate for a queue's change, in which the owner may have to confirm their own proposal.
+
+    Otherwise, running a notebook's cell again would change real cases unseen. A revert or a rerun brings nothing new.
+    """
     electorate = replace(electorate, changes_queue=True)
     change = proposal.changeset
     is_rerun = not (change.nodes or change.edges or change.inputs or change.reloads or any(change.results.values()))
@@ -180,26 +195,25 @@ def agents_of_study(state: RunState, proposal: Proposal) -> list[str]:
     return [name for name in names if name in state.seats and not state.seats[name].human]
 
 
-def _risky(state: RunState, proposal: Proposal) -> tuple[str, ...]:
-    """Return the nodes of a proposal that need a person's vote; none if a person has proposed them.
-
-    Such a node has code that came as text, an operation of high risk or a new prompt, is a task for an agent that can
-    act, or repeats an action.
-    """
+def _nodes_needing_person(state: RunState, proposal: Proposal) -> tuple[str, ...]:
+    """Return the nodes of an agent's proposal that are too risky for agents alone to approve; none for a person's."""
     proposer = state.seats.get(proposal.by)
     if proposer is not None and proposer.human:
         return ()
     risky_operations = {name: operation for name, operation in state.operations.items() if operation.risk == HIGH}
-    new_specs = proposal.changeset.new_specs
-    names = {
-        name for name, spec in new_specs.items() if is_text(spec) or operation_of(risky_operations, spec) is not None
-    }
-    # An agent that writes a new prompt has read strangers' text, which may have steered it.
-    names |= {name for name, spec in new_specs.items() if spec.code.has_new_prompt}
-    names.update(acting_tasks(state, proposal))
+    risky_nodes = set()
+    for name, spec in proposal.changeset.new_specs.items():
+        is_source_text = is_text(spec)  # the node's code was sent as text
+        is_risky_operation = operation_of(risky_operations, spec) is not None
+        # An agent that writes a new prompt has read strangers' text, which may have steered it.
+        if is_source_text or is_risky_operation or spec.code.has_new_prompt:
+            risky_nodes.add(name)
+    risky_nodes.update(acting_tasks(state, proposal))
+    # Side effects must not be repeated unseen, whether the change asks for that, or a planner's change may cause it.
+    risky_nodes.update(proposal.changeset.repeats_actions)
     if proposer is not None and proposer.plans:
-        names |= _repeated_effects(state, proposal)
-    return tuple(sorted(names.union(proposal.changeset.repeats_actions)))
+        risky_nodes.update(_repeated_effects(state, proposal))
+    return tuple(sorted(risky_nodes))
 
 
 def acting_tasks(state: RunState, proposal: Proposal) -> tuple[str, ...]:

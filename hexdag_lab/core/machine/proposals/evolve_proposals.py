@@ -26,50 +26,56 @@ _NUMBERED = re.compile("(.+)-([1-9][0-9]{0,8})")
 
 
 def proposal_made(state: RunState, event: ev.ProposalMade) -> RunState:
-    """Return the state with a new, open proposal, which is also entered in the state's indexes of proposals."""
+    """Return the state with a new, open proposal."""
     proposal = event.proposal
-    # Record the signature's counter, so that the same signature cannot be used again.
-    state = signature_used(state, proposal.by, proposal.proof)
-    # A proposal ends an agent's series of failures, unless the agent has reached a cap with it.
+    state = signature_used(state, proposal.by, proposal.proof)  # so that nobody can use the signature again
     if proposal.changes_graph:
+        # The state shows an agent's latest failure to propose. This proposal clears that, unless a cap has stopped it.
         state = without_failure(state, proposal.by, "propose")
-        if why := _why_loop_ends(state, proposal):
+        if why := _why_caps_stop_agent(state, proposal):
             state = with_failure(state, proposal.by, AgentFailure("propose", why))
-    # Calls of tools have their own index. Other proposals are indexed by the number in their id, and by their arrival.
-    if proposal.call is not None:
-        state = state._replace(tools=state.tools.with_call(proposal))
-    elif id_parts := _NUMBERED.fullmatch(proposal.id):
-        siblings = (*state.numbered.get(id_parts[1], ()), (int(id_parts[2]), proposal.id))
-        state = state._replace(numbered=state.numbered.set(id_parts[1], siblings))
-    if proposal.call is None:
-        place = state.arrived + 1
-        state = state._replace(arrivals=state.arrivals.set(proposal.id, place), arrived=place)
-    if proposal.edits:
+    state = _with_index_entries(state, proposal)
+    if proposal.edits:  # it is a person's edit of another proposal, which links back to its edits
         edited_by = (*state.proposals[proposal.edits].edited_by, proposal.id)
         state = _with_proposal(state, proposal.edits, edited_by=edited_by)
-    electorate = proposal.electorate
-    # Each tick looks at `timed`, so calls of tools without a deadline stay out of it.
-    if proposal.call is None or electorate is None or deadline_of(state.policy_for(proposal), electorate) is not None:
-        state = state._replace(timed=state.timed | {proposal.id})
-    return state._replace(
-        proposals=state.proposals.set(proposal.id, proposal), open=tuple(sorted((*state.open, proposal.id)))
-    )
+    open_ids = tuple(sorted((*state.open, proposal.id)))
+    return state._replace(proposals=state.proposals.set(proposal.id, proposal), open=open_ids)
 
 
-def _why_loop_ends(state: RunState, proposal: Proposal) -> str:
-    """Return the message of the failed check if an agent has reached its cap on proposals or depth; else empty.
+def _with_index_entries(state: RunState, proposal: Proposal) -> RunState:
+    """Return the state with a new proposal in the indexes that save a search through all proposals."""
+    if proposal.call is not None:
+        state = state._replace(tools=state.tools.with_call(proposal))
+        # Each tick of the clock looks at `timed`, and a thousand calls of tools may wait without a deadline.
+        if proposal.electorate is not None and deadline_of(state.policy_for(proposal), proposal.electorate) is None:
+            return state
+        return state._replace(timed=state.timed | {proposal.id})
+    if match := _NUMBERED.fullmatch(proposal.id):  # an id such as "search-3" is listed under "search"
+        prefix, number = match.groups()
+        siblings = (*state.numbered.get(prefix, ()), (int(number), proposal.id))
+        state = state._replace(numbered=state.numbered.set(prefix, siblings))
+    place = state.arrived + 1
+    arrivals = state.arrivals.set(proposal.id, place)
+    return state._replace(arrivals=arrivals, arrived=place, timed=state.timed | {proposal.id})
 
-    Two agents that keep undoing each other's changes are stopped by these caps.
+
+def _why_caps_stop_agent(state: RunState, proposal: Proposal) -> str:
+    """Return the failed check's message if a proposal exceeds its agent's cap on proposals or on depth; else empty.
+
+    The depth is the length of a chain of proposals that cause one another. The caps on nodes and on cost do not stop an
+    agent, because a smaller proposal could still pass.
     """
     failed_checks = [check for check in proposal.checks if check.rule == "caps" and not check.ok]
     if not failed_checks or proposal.by not in state.seats:
         return ""
+    # All four caps fail under the same rule, so the two that matter are compared again.
     caps = state.seats[proposal.by].limits
-    count = sum(other.by == proposal.by and not other.renews for other in state.proposals.values())
-    # The caps on nodes and on cost also fail as "caps", but a smaller proposal could still pass those.
+    earlier_count = sum(other.by == proposal.by and not other.renews for other in state.proposals.values())
+    is_too_many = caps.proposals is not None and earlier_count >= caps.proposals
     is_too_deep = caps.depth is not None and proposal.depth > caps.depth
-    is_too_many = caps.proposals is not None and count >= caps.proposals
-    return f"{failed_checks[0].message}; {failed_checks[0].fix}" if is_too_deep or is_too_many else ""
+    if is_too_many or is_too_deep:
+        return f"{failed_checks[0].message}; {failed_checks[0].fix}"
+    return ""
 
 
 def moved(to: ProposalState) -> Callable[[RunState, Any], RunState]:
@@ -286,13 +292,16 @@ def vote_handed_over(state: RunState, event: ev.VoteHandedOver) -> RunState:
 
 
 def _with_proposal(run: RunState, id_: str, /, **changes: Any) -> RunState:
-    """Return the state with some fields of a proposal changed, and with `approved` kept in step."""
+    """Return the run's state with some fields of a proposal changed."""
     old_proposal = run.proposals[id_]
     new_proposal: Proposal = _replace(old_proposal, **changes)
     run = run._replace(proposals=run.proposals.set(id_, new_proposal))
     if new_proposal.state is old_proposal.state:
         return run
-    approved_ids = {*run.approved, id_} if new_proposal.state is ProposalState.APPROVED else {*run.approved} - {id_}
+    # `run.approved` lists the proposals that are in the state APPROVED, so it has to follow.
+    approved_ids = set(run.approved) - {id_}
+    if new_proposal.state is ProposalState.APPROVED:
+        approved_ids.add(id_)
     return run._replace(approved=tuple(sorted(approved_ids)))
 
 

@@ -1,13 +1,18 @@
-"""How a new version changes the state: a part of `evolve`."""
+"""How a new version changes the state: a part of `evolve`.
+
+A node's *record* is its state in the run. A node is *reopened* if it loses its attempt or its result, and runs again.
+Its *fence* is the number of its latest submission to the *pool*, the workers; only reports with that number count. An
+*outcome* is a result that the change itself gives to a node: one that a person has set, or that a revert restores.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.wording import first_few
-from hexdag_lab.core.dag.changeset import FROM_SCRATCH
+from hexdag_lab.core.dag.changeset import FROM_SCRATCH, Changeset
 from hexdag_lab.core.dag.code.source.pieces import changed_pieces
 from hexdag_lab.core.dag.code.source.text_nodes import changed_definitions, is_text
 from hexdag_lab.core.dag.code_change import changed_names
@@ -30,73 +35,119 @@ from hexdag_lab.core.runs.value import ValueRef
 
 
 def version_committed(state: RunState, event: ev.VersionCommitted) -> RunState:
-    """Return the state with a new version of the graph.
-
-    First the records of the nodes follow the change, then the version is added, and last the scheduler's queue is
-    brought up to date.
-    """
+    """Return the state with a new version of the graph, and with the nodes and the scheduler adapted to it."""
+    change = event.changeset
     state = _with_applied_change(state, event)
-    dag = state.dag.apply(event.changeset).numbered(event.version)
-    nodes, gone, outstanding = state.nodes, state.gone, state.outstanding
-    unsettled_count = state.left + len(event.changeset.added)
-    for name in event.changeset.removed:
-        record = nodes[name]
-        outstanding -= record.submitted
-        unsettled_count -= record.state not in SETTLED
-        gone = gone.set(name, record._replace(state=NodeState.CANCELLED, submitted=False, why=f"removed by {event.by}"))
-        nodes = nodes.delete(name)
-    for name in event.changeset.added:
-        # A name that comes back keeps its fence, the number of its latest submission. Fences may only rise, or a late
-        # report about the removed node could count for the new one.
-        earlier_record = state.gone.get(name) or NodeRecord(fence=state.fence)
-        new_record = NodeRecord(
-            version=event.version,
-            fence=earlier_record.fence,
-            begun=earlier_record.begun,
-            earlier=earlier_record.earlier,
-        )
-        nodes = nodes.set(name, new_record)
-        gone = gone.delete(name) if name in gone else gone
-    # Nodes that restart or run again lose their attempt and their result.
+    dag = state.dag.apply(change).numbered(event.version)
     reopened_nodes = set(event.restarted) | set(event.rerun)
-    for name in sorted(reopened_nodes):
-        record = nodes[name]
-        outstanding -= record.submitted
-        unsettled_count += record.state in SETTLED
-        new_record = untried(record)._replace(
-            state=NodeState.WAITING, submitted=False, result=None, why=_why(name, event)
+
+    records = _NodeRecords(state, dag, event)
+    records.remove_nodes()
+    records.add_nodes()
+    records.reopen(reopened_nodes)
+    records.reset_unfinished_nodes(reopened_nodes)
+    records.set_outcomes()
+    records.mark_stale(_reasons_for_staleness(state, dag, event, reopened_nodes))
+
+    state = records.written_to(_with_version(state, dag, event))
+    state = state._replace(
+        unstored=_results_still_to_store(state, (*change.removed, *reopened_nodes, *change.results)),
+        operations=operations_after(state.operations, change.reloads),  # a reload also renews the catalog's code
+        cleanups=cleanups_after(state, change),
+        ending=None,  # a run that was about to end goes on
+    )
+    return _rescheduled(state, change, reopened_nodes)
+
+
+class _NodeRecords:
+    """The records of a run's nodes while a new version is applied to them, with the two totals that follow them."""
+
+    def __init__(self, state: RunState, new_dag: Dag, event: ev.VersionCommitted) -> None:
+        self.old_state, self.dag, self.event = state, new_dag, event
+        self.nodes, self.gone = state.nodes, state.gone
+        self.submitted_count, self.unsettled_count = state.outstanding, state.left
+
+    def remove_nodes(self) -> None:
+        """Cancel the nodes that the change removes, and move their records to `gone`."""
+        why = f"removed by {self.event.by}"
+        for name in self.event.changeset.removed:
+            record = self.nodes[name]
+            self.submitted_count -= record.submitted
+            self.unsettled_count -= record.state not in SETTLED
+            self.gone = self.gone.set(name, record._replace(state=NodeState.CANCELLED, submitted=False, why=why))
+            self.nodes = self.nodes.delete(name)
+
+    def add_nodes(self) -> None:
+        """Create the records of the nodes that the change adds."""
+        for name in self.event.changeset.added:
+            # A name that comes back keeps its fence, or a late report of the old node could count for the new one.
+            old = self.gone.get(name) or NodeRecord(fence=self.old_state.fence)
+            record = NodeRecord(version=self.event.version, fence=old.fence, begun=old.begun, earlier=old.earlier)
+            self.nodes = self.nodes.set(name, record)
+            self.unsettled_count += 1
+            if name in self.gone:
+                self.gone = self.gone.delete(name)
+
+    def reopen(self, reopened_nodes: set[str]) -> None:
+        """Make these nodes wait again, without their attempts and results."""
+        for name in sorted(reopened_nodes):
+            record = self.nodes[name]
+            self.submitted_count -= record.submitted
+            self.unsettled_count += record.state in SETTLED
+            # A node that is asked to run again with the same code and inputs must not get its cached result back.
+            is_requested = name in self.event.changeset.results
+            is_asked = is_requested and not record.why_stale and not self.dag.dependencies(name) & reopened_nodes
+            new_record = untried(record)._replace(
+                state=NodeState.WAITING, submitted=False, result=None, place="", saved=None, waits_for="",
+                decision=None, failure=None,
+                why=_why_reopened(name, self.event),
+                reuse=made_again(record.reuse) if is_asked else Reuse(made=record.reuse.made),
+                items=_items_kept(name, record, self.event, is_asked=is_asked),
+                had_result=record.had_result or record.state is NodeState.SUCCEEDED,
+            )  # fmt: skip
+            self.nodes = self.nodes.set(name, new_record)
+
+    def reset_unfinished_nodes(self, reopened_nodes: set[str]) -> None:
+        """Drop the failures of changed nodes that have not begun, and the finished items of maps whose notes change."""
+        for name in self.event.changeset.changed:
+            record = self.nodes[name]
+            if name not in reopened_nodes and record.state in (NodeState.WAITING, NodeState.READY, NodeState.BLOCKED):
+                self.nodes = self.nodes.set(name, untried(record)._replace(items=record.items.reopened().uncounted()))
+        for name in self.event.changeset.notes:
+            is_map = name in self.dag and self.dag.nodes[name].each is not None
+            if is_map and self.nodes[name].state not in SETTLED:
+                self.nodes = self.nodes.set(name, self.nodes[name]._replace(items=self.nodes[name].items.forgotten()))
+
+    def set_outcomes(self) -> None:
+        """Give nodes the results that a person has set, or that a revert restores."""
+        for name, outcome in self.event.changeset.results.items():
+            if outcome is None:  # a request to run again, which `reopen` has handled
+                continue
+            record = self.nodes[name]
+            self.submitted_count -= record.submitted
+            self.unsettled_count -= record.state not in SETTLED
+            items = _items_of_outcome(self.old_state, name, outcome)
+            record = record._replace(items=items, calls=_calls_of_outcome(self.old_state, name, outcome))
+            may_fail = self.dag.entries[name].spec.may_fail
+            self.nodes = self.nodes.set(name, _with_outcome(record, outcome, self.event.version, may_fail))
+
+    def mark_stale(self, reasons: Mapping[str, str]) -> None:
+        """Record why nodes are stale, if they have a result or are computing one."""
+        for name, why in reasons.items():
+            record = self.nodes[name]
+            if record.is_under_way or record.state is NodeState.SUCCEEDED:
+                self.nodes = self.nodes.set(name, record._replace(stale=why))
+
+    def written_to(self, state: RunState) -> RunState:
+        return state._replace(
+            nodes=self.nodes, gone=self.gone, outstanding=self.submitted_count, left=self.unsettled_count
         )
-        # A node that somebody asks to run again, with the same code and inputs, must not get its cached result back.
-        is_rerun_on_request = (
-            name in event.changeset.results and not record.why_stale and not dag.dependencies(name) & reopened_nodes
-        )
-        new_record = new_record._replace(
-            reuse=made_again(record.reuse) if is_rerun_on_request else Reuse(made=record.reuse.made), place=""
-        )
-        new_record = new_record._replace(items=_items_kept(name, record, event, is_asked=is_rerun_on_request))
-        new_record = new_record._replace(had_result=record.had_result or record.state is NodeState.SUCCEEDED)
-        nodes = nodes.set(name, new_record._replace(saved=None, waits_for="", decision=None, failure=None))
-    # A changed node that has not begun only forgets its failures.
-    for name in event.changeset.changed:
-        if name not in reopened_nodes and nodes[name].state in (NodeState.WAITING, NodeState.READY, NodeState.BLOCKED):
-            nodes = nodes.set(name, untried(nodes[name])._replace(items=nodes[name].items.reopened().uncounted()))
-    # An unfinished map whose notes change forgets its finished items.
-    for name in event.changeset.notes:
-        if name in dag and dag.nodes[name].each is not None and nodes[name].state not in SETTLED:
-            nodes = nodes.set(name, nodes[name]._replace(items=nodes[name].items.forgotten()))
-    # Results that a person has set, or that a revert restores.
-    for name, outcome in event.changeset.results.items():
-        if outcome is not None:
-            record = nodes[name]
-            outstanding -= record.submitted
-            unsettled_count -= record.state not in SETTLED
-            record = record._replace(
-                items=_items_of_outcome(state, name, outcome), calls=_calls_of_outcome(state, name, outcome)
-            )
-            nodes = nodes.set(name, _with_outcome(record, outcome, event.version, dag.entries[name].spec.may_fail))
-    for name, why in _made_stale(state, dag, event, reopened_nodes).items():
-        if nodes[name].is_under_way or nodes[name].state is NodeState.SUCCEEDED:
-            nodes = nodes.set(name, nodes[name]._replace(stale=why))
+
+
+def _with_version(state: RunState, dag: Dag, event: ev.VersionCommitted) -> RunState:
+    """Return the state with `dag` as its graph and its latest version."""
+    # The previous version keeps its nodes' records, so that a revert can restore their results.
+    previous_version = state.versions[-1]._replace(nodes=state.nodes)
     inputs = inputs_after(state.inputs, event.changeset)
     version = Version(
         event.version,
@@ -109,39 +160,34 @@ def version_committed(state: RunState, event: ev.VersionCommitted) -> RunState:
         scored=event.scored,
         from_cells=_is_from_cells(state, event),
         reloads=event.changeset.reloads,
-        subgraphs=remaining(state.versions[-1].subgraphs.updated(event.changeset.subgraphs), dag),
+        subgraphs=remaining(previous_version.subgraphs.updated(event.changeset.subgraphs), dag),
     )
-    # The previous version keeps its nodes' records, so that a revert can restore their results.
-    versions = (*state.versions[:-1], state.versions[-1]._replace(nodes=state.nodes), version)
-    state = state._replace(
-        dag=dag, nodes=nodes, gone=gone, outstanding=outstanding, left=unsettled_count, versions=versions
-    )
-    replaced_nodes = [
-        name
-        for name in (*event.changeset.removed, *reopened_nodes, *event.changeset.results)
-        if name in versions[-2].nodes
-    ]
-    state = state._replace(unstored=_unstored(state, replaced_nodes), inputs=inputs)
-    state = state._replace(operations=operations_after(state.operations, event.changeset.reloads))
-    state = state._replace(cleanups=cleanups_after(state, event.changeset), ending=None)
-    # Count the missing inputs again wherever the change may have altered them.
-    nodes_to_recount = (
-        {name for name in event.changeset.nodes if name in dag} | reopened_nodes | set(event.changeset.results)
-    )
-    nodes_to_recount |= {down for _, down in event.changeset.edges if down in dag}
+    return state._replace(dag=dag, inputs=inputs, versions=(*state.versions[:-1], previous_version, version))
+
+
+def _rescheduled(state: RunState, change: Changeset, reopened_nodes: set[str]) -> RunState:
+    """Return the state in which the scheduler's queue and counts fit the new graph."""
+    dag = state.dag
     # A node's rank is the length of the longest chain below it. Nodes of a higher rank are submitted first.
-    new_ranks = rank_changes(state.ranks, dag, {up for up, _ in event.changeset.edges}.union(event.changeset.nodes))
+    new_ranks = rank_changes(state.ranks, dag, {up for up, _ in change.edges}.union(change.nodes))
     state = state._replace(ranks=state.ranks.update(new_ranks))
-    nodes_to_recount |= {name for name in new_ranks if name in dag}  # they have another place in the queue
-    if state.schedule == "waves":
-        nodes_to_recount = set(dag.entries)  # the frontier is in the order of waves, and any of them may have moved
-    # Drop the scheduled retries of the old definitions.
-    state = _forgotten(state, {*event.changeset.removed, *event.changeset.changed, *reopened_nodes})
+    state = _without_retries(state, {*change.removed, *change.changed, *reopened_nodes})
+
+    # Count the missing inputs again, and queue the nodes that are ready, wherever the change may have altered either.
+    rewired_nodes = {down for _, down in change.edges}
+    nodes_to_recount = {name for name in (*change.nodes, *rewired_nodes, *new_ranks) if name in dag}
+    nodes_to_recount.update(reopened_nodes, change.results)
+    if state.schedule == "waves":  # the queue is in the order of waves, and any node may be in another wave now
+        nodes_to_recount = set(dag.entries)
     state = recounted(state, with_downs(dag, nodes_to_recount))
+
     # A changed node that stays in the pool may now count against another limit on concurrency.
-    state = occupy_lanes(state, [name for name in event.changeset.changed if state.nodes[name].submitted])
-    # The change may have put work into a wave that was done, so the count of finished waves may go back.
-    return state._replace(wave=min(state.wave, current_wave(state._replace(wave=0)))) if state.wave else state
+    state = occupy_lanes(state, [name for name in change.changed if state.nodes[name].submitted])
+    if not state.wave:
+        return state
+    # `wave` counts the finished waves. It goes back if the change has put work into one of them.
+    first_unfinished_wave = current_wave(state._replace(wave=0))
+    return state._replace(wave=min(state.wave, first_unfinished_wave))
 
 
 def _with_applied_change(state: RunState, event: ev.VersionCommitted) -> RunState:
@@ -153,7 +199,7 @@ def _with_applied_change(state: RunState, event: ev.VersionCommitted) -> RunStat
     if proposal is None:
         return state
     voted_change = proposal.changeset
-    # The sizes tell whether the rebase has dropped any part.
+    # A rebase drops the parts that the graph has already, so equal sizes mean that it has dropped none.
     if (len(voted_change.nodes), len(voted_change.edges)) == (len(event.changeset.nodes), len(event.changeset.edges)):
         return state
     proposal = replace(proposal, changeset=event.changeset, first=proposal.first or voted_change)
@@ -189,22 +235,21 @@ def _calls_of_outcome(state: RunState, name: str, outcome: Outcome) -> CallTotal
     return NO_CALLS if then is None else then.calls
 
 
-def _unstored(state: RunState, replaced_nodes: list[str]) -> tuple[tuple[str, int, int], ...]:
-    """Return (node, fence, bytes) for each replaced result that is still on its way to the blob store.
+def _results_still_to_store(state: RunState, replaced_nodes: Iterable[str]) -> tuple[tuple[str, int, int], ...]:
+    """Return `state.unstored`, plus (node, fence, bytes) for each newly replaced result that only a worker has.
 
-    The results of `replaced_nodes` that only the pool has are added to those that the state already lists.
+    Such a result is still on its way to the store, and a revert to the previous version will need it.
     """
-    previous_version, pending_results = state.versions[-2], dict.fromkeys(state.unstored)
+    previous_version = state.versions[-2]
+    pending_results = list(state.unstored)
     for name in replaced_nodes:
-        record, is_durable = previous_version.nodes[name], previous_version.dag.entries[name].spec.durable is not False
-        if (
-            is_durable
-            and record.state is NodeState.SUCCEEDED
-            and record.result is not None
-            and record.result.where == "pool"
-        ):
-            pending_results[name, record.fence, record.result.size] = None
-    return tuple(pending_results)
+        record = previous_version.nodes.get(name)
+        if record is None or record.state is not NodeState.SUCCEEDED or record.result is None:
+            continue
+        is_durable = previous_version.dag.entries[name].spec.durable is not False  # else it is never stored
+        if is_durable and record.result.where == "pool":
+            pending_results.append((name, record.fence, record.result.size))
+    return tuple(dict.fromkeys(pending_results))  # without duplicates
 
 
 def _with_outcome(record: NodeRecord, outcome: Outcome, version: int, optional: bool) -> NodeRecord:
@@ -223,42 +268,52 @@ def _is_from_cells(state: RunState, event: ev.VersionCommitted) -> bool:
     return proposal is not None and bool(proposal.follows) and seat is not None and seat.human
 
 
-def _made_stale(state: RunState, dag: Dag, event: ev.VersionCommitted, reopened: set[str]) -> dict[str, str]:
-    """Return node -> reason, for the nodes whose results a new version makes older than their code or inputs.
+def _reasons_for_staleness(state: RunState, dag: Dag, event: ev.VersionCommitted, reopened: set[str]) -> dict[str, str]:
+    """Return node -> reason, for the nodes whose results become stale with the new graph `dag`.
 
-    Nodes that run again, or that get a result from the change, are left out. A later reason replaces an earlier one.
+    If a node has several reasons, the one that is found last counts.
     """
-    change, reasons = event.changeset, dict[str, str]()
-    for name in sorted({*reopened, *change.results}):
-        outcome, dependents = change.results.get(name), sorted(dag.dependents(name))
-        # Without an outcome the node runs again. An outcome was set by hand, or restored from its `version`.
-        if outcome is None or not outcome.version:
-            verb = "ran again" if outcome is None else f"was set by {outcome.by}"
-            reasons |= dict.fromkeys(dependents, f"its input {name} {verb}")
-        elif _result(state.nodes, name) != outcome.result:
-            # A restored result outdates the dependents that do not have their result of that version.
-            earlier_records = state.versions[outcome.version - 1].nodes
-            mismatched_nodes = [
-                down
-                for down in dependents
-                if _result(state.nodes, down) != _result(earlier_records, down)
-                or (down in earlier_records and earlier_records[down].stale)
-            ]
-            reasons |= dict.fromkeys(mismatched_nodes, f"its input {name} is back at v{outcome.version}")
-    rewired_nodes = sorted({down for up, down in change.edges if up in dag and down in dag})
-    reasons |= dict.fromkeys(rewired_nodes, f"its inputs were changed in v{event.version}")
-    changed_nodes = [name for name in change.changed if change.nodes[name].old != change.nodes[name].after]
-    reasons |= {name: _cause(state, dag.entries[name].spec, event.version) for name in changed_nodes}
-    reasons |= {name: f"the input {key} changed" for name, key in readers(dag, state.inputs, change).items()}
-    reasons = {name: why for name, why in reasons.items() if name not in reopened and name not in change.results}
+    change = event.changeset
+    reasons: dict[str, str] = {}
+    renewed_nodes = {*reopened, *change.results}  # they run again, or get a result from the change
+    for name in sorted(renewed_nodes):
+        reasons |= _stale_dependents(state, dag, name, change.results.get(name))
+    for name in sorted({down for up, down in change.edges if up in dag and down in dag}):
+        reasons[name] = f"its inputs were changed in v{event.version}"
+    for name in change.changed:
+        if change.nodes[name].old != change.nodes[name].after:  # its digests before and after
+            reasons[name] = _describe_edit(state, dag.entries[name].spec, event.version)
+    for name, input_name in readers(dag, state.inputs, change).items():
+        reasons[name] = f"the input {input_name} changed"
+    # A renewed node is not stale, unless its restored result has become outdated during the vote.
+    reasons = {name: why for name, why in reasons.items() if name not in renewed_nodes}
     return reasons | dict.fromkeys(event.outdated, "it has other inputs than when its restored result was made")
+
+
+def _stale_dependents(state: RunState, dag: Dag, name: str, outcome: Outcome | None) -> dict[str, str]:
+    """Return dependent -> reason, for a node that gets `outcome` as its result, or runs again if that is None."""
+    dependents = sorted(dag.dependents(name))
+    if outcome is None:
+        return dict.fromkeys(dependents, f"its input {name} ran again")
+    if not outcome.version:  # only a restored result has the version that it comes from
+        return dict.fromkeys(dependents, f"its input {name} was set by {outcome.by}")
+    if _result(state.nodes, name) == outcome.result:
+        return {}
+    # A dependent fits the restored result if it still has its own result of that version, and was not stale then.
+    earlier_records = state.versions[outcome.version - 1].nodes
+    reasons = {}
+    for down in dependents:
+        was_stale = down in earlier_records and earlier_records[down].stale
+        if was_stale or _result(state.nodes, down) != _result(earlier_records, down):
+            reasons[down] = f"its input {name} is back at v{outcome.version}"
+    return reasons
 
 
 def _result(nodes: Mapping[str, NodeRecord], name: str) -> ValueRef | None:
     return nodes[name].result if name in nodes else None
 
 
-def _cause(state: RunState, new: NodeSpec, version: int) -> str:
+def _describe_edit(state: RunState, new: NodeSpec, version: int) -> str:
     """Name the helpers and constants that differ from the code of a node's result, if the node itself is the same."""
     made_with = state.nodes[new.name].code
     specs = [entry.spec for old in reversed(state.versions) if (entry := old.dag.entries.get(new.name))]
@@ -283,7 +338,7 @@ def untried(record: NodeRecord) -> NodeRecord:
     )  # fmt: skip
 
 
-def _why(name: str, event: ev.VersionCommitted) -> str:
+def _why_reopened(name: str, event: ev.VersionCommitted) -> str:
     verb = "re-run" if name in event.rerun else "restarted"
     if name in event.changeset.noted:
         return f"{verb}: a note came in v{event.version}"
@@ -292,7 +347,7 @@ def _why(name: str, event: ev.VersionCommitted) -> str:
     return f"{verb}: changed in v{event.version}" if name in event.changeset.nodes else f"{verb}: an upstream changed"
 
 
-def _forgotten(state: RunState, names: set[str]) -> RunState:
+def _without_retries(state: RunState, names: set[str]) -> RunState:
     """Drops the scheduled retries of `names`, and the early results of nodes that are no longer in the pool."""
     return state._replace(
         dues=state.dues.without(names),

@@ -26,7 +26,8 @@ _WITHOUT_RESULT = (NodeState.FAILED, NodeState.CANCELLED)
 def free_names(state: RunState, proposal: Proposal, turn: AgentTurn | None = None) -> dict[str, str]:
     """Return old name -> new name, for the generated node names of a proposal that have to change.
 
-    Another change may have taken such a name meanwhile. `turn` is the agent's turn that a new proposal answers.
+    A name changes if another change has taken it meanwhile, or if the node has a twin under another name. `turn` is the
+    request to the agent that a new proposal answers, if any.
     """
     if not proposal.changeset.intent.generated:
         return {}

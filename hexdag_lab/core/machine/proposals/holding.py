@@ -25,13 +25,15 @@ def begin_holds(step: Step) -> None:
     if step.state.resting or step.state.ending is not None:
         return
     for seat in holders(step.state):
-        for event in list(step.events):
-            if is_source(step.state, event.node or ""):  # a queue's stages do not wait for the result of its source
+        for event in list(step.events):  # a copy, because `emit` appends to the list
+            node = event.node or ""  # empty for an event that is not about a node
+            if is_source(step.state, node):  # a queue's stages do not wait for the node that fetches its cases
                 continue
-            spec = step.state.dag.nodes.get(event.node or "")
+            spec = step.state.dag.nodes.get(node)
             if spec is not None and holds_after(seat, event.kind, spec):
-                event_fields = {"node": event.node, "version": step.state.version, "event": event.seq}
-                step.emit(ev.HoldBegan, agent=seat.id, seconds=seat.seconds or ANSWER_SECONDS, **event_fields)
+                seconds = seat.seconds or ANSWER_SECONDS
+                version = step.state.version
+                step.emit(ev.HoldBegan, agent=seat.id, seconds=seconds, node=node, version=version, event=event.seq)
 
 
 def hold_for_plans(step: Step) -> None:
@@ -52,21 +54,24 @@ def take_back_ahead(step: Step, seat: Seat) -> None:
             step.take_back_below(name, f"{seat.id} will look at {name} first")
 
 
-def note_answer(step: Step, message: ms.Propose) -> None:
-    """Record which holds a new proposal answers. Their nodes then keep waiting until the proposal is decided.
-
-    A hold makes nodes wait for an agent: for its reaction to an event about `hold.node`, or, without a node, for its
-    first plan. The proposal answers the hold if it is that reaction or plan, or if it revises or edits such an answer.
-    """
+def link_to_holds(step: Step, message: ms.Propose) -> None:
+    """Record which holds a new proposal answers. Their nodes then keep waiting until the proposal is decided."""
     for hold in step.state.holds:
-        # The proposal names no cause, or it names the hold's node or event.
-        fits_cause = message.cause in ("", hold.node) or hold.event in message.answers
-        # It is not the answer to a turn in a discussion, and the agent has not yet returned from the event.
-        answers_event = fits_cause and not message.turn and not step.state.has_seen(hold)
-        # In a hold for the first plan, `hold.event` is the turn in which the agent was asked for that plan.
-        is_own_answer = hold.agent == message.by and (answers_event if hold.node else message.turn == hold.event)
-        if is_own_answer or message.in_reply_to in hold.proposals or message.edits in hold.proposals:
+        replaces_answer = message.in_reply_to in hold.proposals or message.edits in hold.proposals
+        if replaces_answer or _is_awaited_answer(step.state, hold, message):
             step.emit(ev.HoldAnswered, proposal=message.id, **_about(step.state, hold))
+
+
+def _is_awaited_answer(state: RunState, hold: AgentHold, message: ms.Propose) -> bool:
+    """Return whether a proposal is what a hold waits for: its agent's first plan, or its reaction to an event."""
+    if message.by != hold.agent:
+        return False
+    if not hold.node:  # the hold is for a first plan, and `hold.event` is the turn that asked for that plan
+        return message.turn == hold.event
+    # It is no reaction if it answers a turn instead, or if the agent's `on_event` has already returned.
+    if message.turn or state.has_seen(hold):
+        return False
+    return not message.cause or message.cause == hold.node or hold.event in message.answers
 
 
 def end_holds(step: Step) -> None:

@@ -2,6 +2,9 @@
 
 When a proposal is applied, only the part that the approval is bound to is measured again (`effect_now`). It uses the
 general averages of the time of the vote, so that only new measurements of the same code can change it.
+
+`rebased` is a change that has been fitted to the latest version, and `rebased.target` is the graph after it. A `Plan`
+lists the nodes that the change starts, restarts, cancels or runs again. A *spec* is a node's definition.
 """
 
 from __future__ import annotations
@@ -24,40 +27,24 @@ from .lasting_actions import actions_not_undone
 
 
 def effect_of(state: RunState, rebased: Changeset, change_plan: Plan, seed: str, at: float) -> Effect:
-    """Return the effect of a change as the voters see it: the nodes that start or lose work, the cost and the time.
-
-    Times and costs are estimated from random draws, which `seed` makes repeatable.
-    """
+    """Return the effect of a change as the voters see it: the nodes that start or lose work, the cost and the time."""
     assert rebased.target is not None
-    target = rebased.target
-    added_specs, spared_specs = gains(state, rebased, change_plan)
-    pace = Pace(state.dag, state.nodes.items())
-    # `pace` has the durations that the run has measured. `spread` turns the draws into their P50 and P90.
-    draws = Draws(pace, seed, draws_for(len(target)))
-    seconds, costs = load(added_specs, draws)
-    estimate = replace(
-        _difference(state, rebased, change_plan, draws, at, costs, spared_specs),
-        work=spread(seconds),
-        spend=spread(costs),
-        usual=pace.usual,
-        known=all(pace.known(spec) for spec in added_specs),
-        untimed=sum(not pace.timed(spec) for spec in added_specs),
-    )
-    # Count the running and finished nodes that keep their work.
-    kept_count = sum(map(_has_work, state.nodes.values()))
-    kept_count -= sum(busy(state, name) for name in {*change_plan.rerun, *change_plan.restart, *change_plan.cancel})
+    estimate = _simulate(state, rebased, change_plan, seed, at)
+    # The running and finished nodes keep their work, unless the plan discards it.
+    busy_count = sum(map(_has_work, state.nodes.values()))
+    discarded_nodes = {*change_plan.rerun, *change_plan.restart, *change_plan.cancel}
     return Effect(
-        kept_count,
-        change_plan.start,
-        change_plan.restart,
-        change_plan.cancel,
-        change_plan.rerun,
-        change_plan.losses,
-        _cost(state, rebased, change_plan),
-        estimate.work[0],
-        lost(state, change_plan, at),
-        (len(state.dag.waves), len(target.waves)),
-        estimate,
+        keep=busy_count - sum(busy(state, name) for name in discarded_nodes),
+        start=change_plan.start,
+        restart=change_plan.restart,
+        cancel=change_plan.cancel,
+        rerun=change_plan.rerun,
+        losses=change_plan.losses,
+        cost=_added_cost(state, rebased, change_plan),
+        seconds=estimate.work[0],  # the median
+        lost=lost(state, change_plan, at),
+        waves=(len(state.dag.waves), len(rebased.target.waves)),
+        estimate=estimate,
         not_undone=actions_not_undone(state, rebased),
         reopened=change_plan.reopened,
     )
@@ -68,10 +55,10 @@ def effect_now(state: RunState, rebased: Changeset, change_plan: Plan, proposal:
 
     The caller compares the two effects, to see whether the approval still covers the change.
     """
-    assert proposal.effect is not None
-    assert proposal.electorate is not None
     voted_effect = proposal.effect
-    current_effect = replace(
+    assert voted_effect is not None
+    assert proposal.electorate is not None
+    replanned_effect = replace(
         voted_effect,
         start=change_plan.start,
         restart=change_plan.restart,
@@ -79,42 +66,48 @@ def effect_now(state: RunState, rebased: Changeset, change_plan: Plan, proposal:
         rerun=change_plan.rerun,
         losses=change_plan.losses,
     )
-    # The same nodes are affected, and no duration or failure was measured since the vote opened.
-    is_unchanged = current_effect == voted_effect and state.measured < proposal.electorate.opened_at
-    current_effect = replace(current_effect, lost=lost(state, change_plan, at), cost=_cost(state, rebased, change_plan))
-    current_effect = replace(
-        current_effect, not_undone=actions_not_undone(state, rebased), reopened=change_plan.reopened
+    # The estimate is renewed only if other nodes are affected, or a duration or failure was measured during the vote.
+    has_new_measurements = state.measured >= proposal.electorate.opened_at
+    estimate = voted_effect.estimate
+    if estimate is not None and (replanned_effect != voted_effect or has_new_measurements):
+        added_specs, _ = added_and_spared_specs(state, rebased, change_plan)
+        # Only the nodes that the voters saw count here. Any other has begun since, and counts as lost work instead.
+        shown_nodes = voted_effect.verbs()
+        shown_specs = [spec for spec in added_specs if spec.name in shown_nodes]
+        estimate = _reestimate(state, rebased, shown_specs, proposal.id, estimate)
+    return replace(
+        replanned_effect,
+        lost=lost(state, change_plan, at),
+        cost=_added_cost(state, rebased, change_plan),
+        not_undone=actions_not_undone(state, rebased),
+        reopened=change_plan.reopened,
+        estimate=estimate,
     )
-    if voted_effect.estimate is None or is_unchanged:
-        return current_effect  # nothing that the estimate rests on has changed
-    added_specs, _ = gains(state, rebased, change_plan)
-    # A node that has begun since the vote runs once more. That counts as lost work, and not a second time here.
-    shown_nodes = voted_effect.verbs()
-    added_specs = [spec for spec in added_specs if spec.name in shown_nodes]
-    return replace(current_effect, estimate=_again(state, rebased, added_specs, proposal.id, voted_effect.estimate))
 
 
-def _again(state: RunState, rebased: Changeset, gained: list[NodeSpec], seed: str, voted: Estimate) -> Estimate:
+def _reestimate(state: RunState, rebased: Changeset, specs: list[NodeSpec], seed: str, voted: Estimate) -> Estimate:
     """The estimate with the work and cost of the starting nodes by the latest measurements."""
     assert rebased.target is not None
     pace = Pace(state.dag, state.nodes.items(), None if voted.usual is None else Usual(*voted.usual))
-    seconds, spend = load(gained, Draws(pace, seed, draws_for(len(rebased.target))))
+    seconds, spend = load(specs, Draws(pace, seed, draws_for(len(rebased.target))))
     return replace(voted, work=spread(seconds), spend=spread(spend))
 
 
-def reaches_further(state: RunState, proposal: Proposal, losses: Iterable[tuple[str, int]]) -> bool:
+def discards_unforeseen_work(state: RunState, proposal: Proposal, losses: Iterable[tuple[str, int]]) -> bool:
     """Return whether a proposal now discards the work of a node that the voters could not know to be affected.
 
-    That happens when a later version has put the node below one that the proposal touches.
+    Say the proposal changes `load`, and during its vote another change puts `plot` below `load`. Then `plot` loses its
+    work too. `losses` has the attempts that are lost now, as (node, attempt number).
     """
     assert proposal.effect is not None
     # The voters saw the effect on the version on which the proposal was last checked.
     shown_version = state.versions[(proposal.checked or proposal.base) - 1]
     if shown_version.number == state.version:
         return False
+    # They could foresee a loss in the nodes that the change or its effect names, and in all nodes below those.
     shown_nodes = {*proposal.changeset.touches, *proposal.effect.verbs()}
-    affected_nodes = shown_nodes | shown_version.dag.below(*(name for name in shown_nodes if name in shown_version.dag))
-    return any(name not in affected_nodes for name, _ in losses)
+    nodes_below = shown_version.dag.below(*(name for name in shown_nodes if name in shown_version.dag))
+    return any(name not in shown_nodes and name not in nodes_below for name, _ in losses)
 
 
 def lost(state: RunState, change_plan: Plan, at: float) -> float:
@@ -141,17 +134,18 @@ def _has_begun(record: NodeRecord) -> bool:
     return record.state not in SETTLED and (record.submitted or record.started > 0)
 
 
-def _cost(state: RunState, rebased: Changeset, change_plan: Plan) -> Fraction:
-    """Return the cost of one attempt of each node that runs once more because of the change."""
+def _added_cost(state: RunState, rebased: Changeset, change_plan: Plan) -> Fraction:
+    """Return the cost of one attempt of each node that the change adds, or makes run again."""
     assert rebased.target is not None
     entries = rebased.target.entries
     extra_nodes = {*change_plan.rerun, *change_plan.restart, *rebased.added, *may_run_again(state, rebased)}
     costs = {name: expected_cost(state, entries[name].spec) for name in extra_nodes if name in entries}
-    # If only some items of a map run again, only those items and the unstarted ones cost anything.
-    for name, handling in rebased.detailed_reruns.items():
+    # A change may ask for chosen items of a map again. If nothing else has changed, the other finished items stay.
+    for name, rerun in rebased.detailed_reruns.items():
         is_only_change = rebased.touches == (name,) and not (rebased.nodes or rebased.edges or rebased.inputs)
-        if handling.items and is_only_change and name in costs and not state.nodes[name].why_stale:
-            costs[name] = entries[name].spec.cost * (len(handling.items) + state.nodes[name].items.unstarted)
+        if rerun.items and is_only_change and name in costs and not state.nodes[name].why_stale:
+            item_count = len(rerun.items) + state.nodes[name].items.unstarted
+            costs[name] = entries[name].spec.cost * item_count
     return sum(costs.values(), Fraction(0))
 
 
@@ -160,29 +154,33 @@ def _spent(record: NodeRecord, at: float) -> float:
     return max(0.0, at - record.began) if record.state is NodeState.RUNNING else record.seconds
 
 
-def _difference(
-    state: RunState,
-    rebased: Changeset,
-    change_plan: Plan,
-    draws: Draws,
-    at: float,
-    added_costs: list[float],
-    spared_specs: list[NodeSpec],
-) -> Estimate:
-    """Return an estimate of how much later the run ends, and how much more it costs, because of a change.
+def _simulate(state: RunState, rebased: Changeset, change_plan: Plan, seed: str, at: float) -> Estimate:
+    """Estimate how much work a change adds, how much later the run ends, and how much more it costs.
 
-    The run is simulated with and without the change. Both use the same random draws, so that luck cancels out.
+    The rest of the run is simulated many times, with and without the change, on durations drawn from those that the run
+    has measured. Both sides get the same draws, so that luck cancels out. `seed` makes the draws repeatable.
     """
-    assert rebased.target is not None
-    record_of, slots = state.nodes.get, max(1, state.slots)
-    reopened_nodes = reopened(state, rebased.target, change_plan)
-    ends_without = makespans(state.dag, record_of, (), slots, at, draws)
-    ends_with = makespans(rebased.target, record_of, reopened_nodes, slots, at, draws)
+    target = rebased.target
+    assert target is not None
+    measured_pace = Pace(state.dag, state.nodes.items())
+    draws = Draws(measured_pace, seed, draws_for(len(target)))
+    added_specs, spared_specs = added_and_spared_specs(state, rebased, change_plan)
+    slots = max(1, state.slots)
+
+    # Each of these lists has one value for each simulation. `spread` reduces a list to its P50 and P90.
+    added_seconds, added_costs = load(added_specs, draws)
+    ends_without = makespans(state.dag, state.nodes.get, (), slots, at, draws)
+    ends_with = makespans(target, state.nodes.get, reopened(state, target, change_plan), slots, at, draws)
     _, spared_costs = load(spared_specs, draws)
     return Estimate(
-        spread(after - before for before, after in zip(ends_without, ends_with, strict=True)),
-        spread(after - before for before, after in zip(spared_costs, added_costs, strict=True)),
+        later=spread(after - before for before, after in zip(ends_without, ends_with, strict=True)),
+        cost=spread(added - spared for spared, added in zip(spared_costs, added_costs, strict=True)),
+        work=spread(added_seconds),
+        spend=spread(added_costs),
         ends=spread(ends_with),
+        usual=measured_pace.usual,
+        known=all(measured_pace.known(spec) for spec in added_specs),
+        untimed=sum(not measured_pace.timed(spec) for spec in added_specs),
     )
 
 
@@ -193,18 +191,18 @@ def reopened(state: RunState, target: Dag, change_plan: Plan) -> set[str]:
     return starting_nodes.union(unblocked_nodes)
 
 
-def gains(state: RunState, rebased: Changeset, change_plan: Plan) -> tuple[list[NodeSpec], list[NodeSpec]]:
-    """Return the specs of the nodes that run because of a change, and the old specs that now will not run."""
+def added_and_spared_specs(
+    state: RunState, rebased: Changeset, change_plan: Plan
+) -> tuple[list[NodeSpec], list[NodeSpec]]:
+    """Return the specs that run because of a change, and the old specs that were still to run but now will not.
+
+    An unstarted node that the change edits is in both lists: its new spec runs instead of its old one.
+    """
     assert rebased.target is not None
     new_entries, old_entries = rebased.target.entries, state.dag.entries
-    starting_nodes = sorted(
-        name for name in {*change_plan.start, *change_plan.restart, *change_plan.rerun} if name in new_entries
-    )
-    idle_states = (NodeState.WAITING, NodeState.READY)
-    # An unstarted node that is replaced is in both lists: its new spec runs instead of its old one.
-    spared_nodes = [
-        name
-        for name in sorted({*change_plan.start, *change_plan.cancel})
-        if name in old_entries and state.nodes[name].state in idle_states
-    ]
-    return [new_entries[name].spec for name in starting_nodes], [old_entries[name].spec for name in spared_nodes]
+    starting_nodes = sorted({*change_plan.start, *change_plan.restart, *change_plan.rerun})
+    added_specs = [new_entries[name].spec for name in starting_nodes if name in new_entries]
+    replaced_nodes = [name for name in sorted({*change_plan.start, *change_plan.cancel}) if name in old_entries]
+    unstarted_states = (NodeState.WAITING, NodeState.READY)
+    spared_specs = [old_entries[name].spec for name in replaced_nodes if state.nodes[name].state in unstarted_states]
+    return added_specs, spared_specs

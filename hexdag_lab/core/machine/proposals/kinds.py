@@ -29,7 +29,7 @@ from hexdag_lab.core.studies.terms import StudyExtension, StudyTerms
 from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.core.votes.policy import Electorate
 
-from .apply_proposal import apply_change, reject_since_vote, relieve, voters, waiting
+from .apply_proposal import apply_change, reject_since_vote, relieve, still_awaited_nodes, voters
 from .checks import cap_checks, examine
 from .deciders import rule_checks, say_changes, who_loses_a_say
 from .electorate import electorate_of_change, electorate_of_increase, electorate_of_rules, plain_electorate
@@ -73,7 +73,7 @@ class _GraphChange(ProposalKind):
         if rebased.empty:
             return None
         effect, checks = examine(state, rebased, self.proposal.id, self.proposal.at)
-        # Record for the voters which tools get another `approve=`, and which tools that act get other code.
+        # The voters are shown which tools get another `approve=` rule, and which tools with side effects get new code.
         tools = tool_changes(state.dag, state.inputs, rebased)
         proposal = replace(self.proposal, approval_changes=tools.approvals, edited_actions=tools.edited_actions)
         return replace(proposal, changeset=rebased, effect=effect, checks=checks)
@@ -201,7 +201,7 @@ class _ToolUse(_WithoutVersion):
 
 
 def rules_for(proposal: Proposal) -> ProposalKind:
-    """Return the rules of a proposal's kind."""
+    """Return the object that checks and applies this kind of proposal. The field that is set tells the kind."""
     match proposal:
         case Proposal(call=ProposedCall() as call):
             return _ToolUse(proposal, call)
@@ -218,7 +218,7 @@ def rules_for(proposal: Proposal) -> ProposalKind:
     return _GraphChange(proposal)
 
 
-def checked(state: RunState, proposal: Proposal, proposer: Seat | None) -> Proposal | Conflict | None:
+def with_checks(state: RunState, proposal: Proposal, proposer: Seat | None) -> Proposal | Conflict | None:
     """Return a new proposal with all its checks; None if the run has it already."""
     found = rules_for(proposal).check(state)
     if not isinstance(found, Proposal) or proposer is None:
@@ -228,6 +228,10 @@ def checked(state: RunState, proposal: Proposal, proposer: Seat | None) -> Propo
 
 def land(step: Step) -> None:
     """Apply all approved proposals that need not wait any longer, in the order of their approvals."""
-    while ready := [p for id_ in step.state.approved if not waiting(step.state, p := step.state.proposals[id_])]:
-        first = winner(step.state, min(ready, key=lambda p: p.approved), ready)
+    while step.state.approved:  # applying one proposal may end or free others, so look again each time
+        approved_proposals = [step.state.proposals[id_] for id_ in step.state.approved]
+        ready = [proposal for proposal in approved_proposals if not still_awaited_nodes(step.state, proposal)]
+        if not ready:
+            return
+        first = winner(step.state, min(ready, key=lambda proposal: proposal.approved), ready)
         rules_for(first).apply(step, voters(first))

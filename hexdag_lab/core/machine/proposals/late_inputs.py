@@ -14,19 +14,20 @@ MAX_LATE_INPUTS = 3  #: by one agent to one node, since a person's message. A wa
 
 
 def with_rerun_risks(state: RunState, proposal: Proposal, effect: Effect, electorate: Electorate) -> Electorate:
-    """Return the electorate with the nodes whose rerun needs a person's vote; none if a person has proposed it.
+    """Return the electorate with two lists of nodes that an agent may not make run again without a person's vote.
 
-    `repeated` has the nodes that have side effects or were set by hand. `often_rerun` has the nodes that this proposer
-    has made run again too often.
+    `repeated` has the nodes that have side effects or were set by hand. `often_rerun` has the nodes that this agent
+    has already made run again `MAX_LATE_INPUTS` times.
     """
     proposer = state.seats.get(proposal.by)
-    # `reopened` has the nodes that run again although the change has no `finished=` or `running=` that says so.
-    if not effect.reopened or (proposer is not None and proposer.human):
+    is_person = proposer is not None and proposer.human
+    # Only implied reruns count, as when a finished node gets a further input. `effect.reopened` has those nodes.
+    if is_person or not effect.reopened:
         return replace(electorate, repeated=(), often_rerun=())
-    repeating_nodes = sorted({*effect.rerun, *effect.restart})
-    repeated = tuple(name for name in repeating_nodes if _is_unrepeatable(state, name))
-    often_rerun = tuple(name for name in effect.reopened if _count_reruns(state, proposal, name) >= MAX_LATE_INPUTS)
-    return replace(electorate, repeated=repeated, often_rerun=often_rerun)
+    rerun_nodes = sorted({*effect.rerun, *effect.restart})  # these include the nodes below the reopened ones
+    unrepeatable_nodes = tuple(name for name in rerun_nodes if _is_unrepeatable(state, name))
+    looping_nodes = tuple(name for name in effect.reopened if _count_reruns(state, proposal, name) >= MAX_LATE_INPUTS)
+    return replace(electorate, repeated=unrepeatable_nodes, often_rerun=looping_nodes)
 
 
 def has_side_effects(state: RunState, node: str) -> bool:

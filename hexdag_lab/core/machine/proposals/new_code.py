@@ -1,5 +1,7 @@
 """Keeps the old code of a reloaded function from coming back with nodes that were proposed at the same time.
 
+A *reload* is a change that gives new code to the nodes of a function, as `run.reload(fn)` does. The three cases:
+
     a node that was added during the vote on a reload   gets the code with it, and keeps its result, which is stale
     an open proposal with the old code                  gets the new code when the reload is applied, and a new vote
     a proposal that arrives with the old code           gets the new code before anybody votes
@@ -49,19 +51,23 @@ def with_present_code(state: RunState, proposal: Proposal) -> Changeset | Confli
     `Conflict` if the new code does not fit.
     """
     change = _without_renewed_operations(state, proposal.changeset)
-    # A revert, a study's finding and a notebook's cell each stand for exactly the code that they have.
+    # A revert, a study's finding (`evidence`) and a notebook's cell (`follows`) mean exactly the code that they have.
     if change.intent.is_revert or proposal.evidence is not None or proposal.follows:
         return change
+    # If the proposal is itself a reload, it has the new code, but its nodes may have got other parameters since.
+    is_reload = bool(change.reloads)
     try:
-        nodes = _edited_since(state, change) if change.reloads else _missed_reloads(state, proposal)
+        updated_nodes = _edited_since(state, change) if is_reload else _nodes_with_reloaded_code(state, proposal)
     except DagError as error:
         return Conflict("both-changed", change.touches, "has a function's old code", f"it was reloaded, and {error}")
-    if not nodes:
+    if not updated_nodes:
         return change
-    change = _with_nodes(change, nodes)
-    # A reload also covers the nodes that were added with the old code during its vote. Add them now, because the vote
-    # restarts on the present version, and they could then no longer be told from the nodes that it has left out.
-    return with_late_nodes(state, change, proposal) if change.reloads else change
+    change = _with_nodes(change, updated_nodes)
+    if not is_reload:
+        return change
+    # The updated reload gets a new vote, on the present version. From there, nodes that were added with the old code
+    # during the first vote would look as if the reload had left them out on purpose. So they are included now.
+    return with_late_nodes(state, change, proposal)
 
 
 def _without_renewed_operations(state: RunState, change: Changeset) -> Changeset:
@@ -73,23 +79,25 @@ def _without_renewed_operations(state: RunState, change: Changeset) -> Changeset
     return replace(change, reloads=tuple(replace(reload, operation="") for reload in change.reloads))
 
 
-def _missed_reloads(state: RunState, proposal: Proposal) -> dict[str, NodeChange]:
-    """Return the nodes of a proposal whose code has been reloaded since, each as a change with the present code."""
-    if not reloads_since(state, 0):
+def _nodes_with_reloaded_code(state: RunState, proposal: Proposal) -> dict[str, NodeChange]:
+    """Return an updated edit for each node of a proposal that still has the old code of a reloaded function."""
+    if not reloads_since(state, 0):  # most runs have no reload at all
         return {}
     missed_reloads = reloads_since(state, proposal.base)
     # A new node may have code from even before the proposal's base, as from an agent's copy of an older catalog.
     reloads_for_new_nodes = [*_unknown_reloads(state, proposal), *missed_reloads]
-    nodes = {}
+    updated_nodes = {}
     for name, spec in proposal.changeset.new_specs.items():
-        # The node has the code of the present catalog.
-        if operation_of(state.operations, spec) is not None:
+        if operation_of(state.operations, spec) is not None:  # it is in the present catalog, so its code is current
             continue
         old_digest = proposal.changeset.nodes[name].old
-        new_spec = with_new_code(spec, reloads_for_new_nodes if old_digest is None else missed_reloads)
-        if new_spec is not spec:
-            nodes[name] = NodeChange(_reloaded_digest(state, proposal.base, name, old_digest), new_spec)
-    return nodes
+        is_new_node = old_digest is None
+        updated_spec = with_new_code(spec, reloads_for_new_nodes if is_new_node else missed_reloads)
+        if updated_spec is not spec:
+            # An edit names the digest that it replaces. The reloads have changed that digest too, which is no conflict.
+            replaced_digest = _reloaded_digest(state, proposal.base, name, old_digest)
+            updated_nodes[name] = NodeChange(replaced_digest, updated_spec)
+    return updated_nodes
 
 
 def _unknown_reloads(state: RunState, proposal: Proposal) -> list[Reload]:

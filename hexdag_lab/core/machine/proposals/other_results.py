@@ -66,22 +66,25 @@ def run_again(state: RunState, names: Iterable[str], finished: bool) -> Changese
     return rerun(state, again | _resting_on(state, again))
 
 
-def refreshed_by(state: RunState, change: Changeset) -> tuple[str, ...]:
-    """Return the nodes that a change asks to run again, and that it also edits, directly or in a node above them.
+def reruns_due_to_edits(state: RunState, change: Changeset) -> tuple[str, ...]:
+    """Return the nodes that a change asks to run again, and that are at or below a node which the same change edits.
 
-    A cell brings its edit and the request to run in one change, which must not be taken for a `run.rerun`.
+    When a user edits a notebook's cell and runs it, one change has both the new code and the request to run. Such nodes
+    keep their recorded answers, unlike a node that is asked to run again as it is, with `run.rerun`.
     """
-    # In `change.results`, None asks the node to run again. Any other entry sets its result, which counts as an edit.
-    requested_nodes = {name for name, outcome in change.results.items() if outcome is None}
-    if not requested_nodes:
+    # In `change.results`, None asks a node to run again, and any other entry sets the node's result.
+    rerun_nodes = {name for name, outcome in change.results.items() if outcome is None}
+    if not rerun_nodes:
         return ()
     dag = state.dag.apply(change)
-    edited_nodes = {name for name, node in change.nodes.items() if node.old != node.after}
-    edited_nodes.update(down for _, down in change.edges)
-    edited_nodes.update(readers(dag, state.inputs, change))
-    edited_nodes.update(change.results.keys() - requested_nodes)
-    edited_nodes = {name for name in edited_nodes if name in dag}
-    return tuple(sorted(requested_nodes & edited_nodes.union(dag.below(*edited_nodes))))
+    redefined_nodes = {name for name, node in change.nodes.items() if node.old != node.after}
+    rewired_nodes = {down for _, down in change.edges}
+    readers_of_new_inputs = readers(dag, state.inputs, change)
+    nodes_with_set_results = change.results.keys() - rerun_nodes
+    edited_nodes = {*redefined_nodes, *rewired_nodes, *readers_of_new_inputs, *nodes_with_set_results}
+    edited_nodes = {name for name in edited_nodes if name in dag}  # without the removed ones
+    affected_nodes = edited_nodes | dag.below(*edited_nodes)
+    return tuple(sorted(rerun_nodes & affected_nodes))
 
 
 def set_by_hand(state: RunState, node: str, result: ValueRef, by: str, reason: str, text: str = "") -> Changeset:
@@ -227,7 +230,7 @@ def restored(rec: NodeRecord, version: int) -> Outcome:
     )  # fmt: skip
 
 
-def forged(state: RunState, change: Changeset, by: str) -> str:
+def why_values_are_refused(state: RunState, change: Changeset, by: str) -> str:
     """Why a change may not set these results; empty if it may. Only a person may set a value that no code has returned,
     and a restored result must be the one of that version."""
     seat = state.seats.get(by)

@@ -21,26 +21,36 @@ from hexdag_lab.core.proposals.proposal import Proposal
 def with_merged_params(state: RunState, proposal: Proposal, takes: TakesParams) -> Changeset:
     """Return a proposal's change with the parameters that others have set meanwhile on the same nodes.
 
-    A node that cannot be merged stays as proposed, so the rebase reports its conflict. If no node was merged, this
-    returns the very same changeset."""
+    If the proposal sets `depth=3` on a node that has since got `rate=0.1`, the merged change has both. If no node was
+    merged, this returns the very same changeset. `takes` tells whether a catalog's operation accepts some parameters.
+    """
     change = proposal.changeset
     merged_nodes = {}
     for name in change.changed:
-        node = change.nodes[name]
-        current_spec = state.dag.nodes.get(name)
-        # There is nothing to merge if the node is gone, is as the proposer saw it, or is already as proposed.
-        if current_spec is None or current_spec.digest in (node.old, node.after) or not _may_merge(state, proposal):
-            continue
-        # A three-way merge of the proposer's and the current spec, from the spec that both have started from.
-        base_spec = _common_spec(state, name, node.old)
-        merged_spec = None if base_spec is None else _merged_spec(base_spec, change.new_specs[name], current_spec)
-        if merged_spec is None or not _is_accepted(state, merged_spec, takes):
-            continue
-        is_in_graph = merged_spec.digest == current_spec.digest  # the rebase then drops it
-        merged_nodes[name] = NodeChange(node.old if is_in_graph else current_spec.digest, merged_spec)
+        # A node that cannot be merged stays as proposed, and the rebase then reports its conflict.
+        if (merged_node := _merge_node(state, proposal, name, takes)) is not None:
+            merged_nodes[name] = merged_node
     if not merged_nodes:
         return change
+    # `target`, the graph after the change, is outdated now. The rebase computes it again.
     return replace(change, nodes=FrozenDict({**change.nodes, **merged_nodes}), target=None)
+
+
+def _merge_node(state: RunState, proposal: Proposal, name: str, takes: TakesParams) -> NodeChange | None:
+    """Return the three-way merge of a proposal's edit of a node; None if no merge is needed or possible."""
+    edit = proposal.changeset.nodes[name]  # `old` and `after` are the node's digests before and after the edit
+    current_spec = state.dag.nodes.get(name)
+    if current_spec is None or current_spec.digest in (edit.old, edit.after) or not _may_merge(state, proposal):
+        return None
+    base_spec = _common_spec(state, name, edit.old)
+    if base_spec is None:
+        return None
+    merged_spec = _merged_spec(base_spec, proposal.changeset.new_specs[name], current_spec)
+    if merged_spec is None or not _is_accepted(state, merged_spec, takes):
+        return None
+    if merged_spec.digest == current_spec.digest:  # the graph has it already, so the rebase will drop this edit
+        return NodeChange(edit.old, merged_spec)
+    return NodeChange(current_spec.digest, merged_spec)
 
 
 def merges_with(state: RunState, proposal: Proposal, other: Proposal, name: str) -> bool:

@@ -2,6 +2,11 @@
 
 Checks are facts and come first (`checks`); no vote can overrule them. `apply_proposal` carries out the decision. A
 decision is recorded once.
+
+Most proposals change the graph. One that `raises` the budget or `steers` the run (moves a node, ends the run, opens a
+study or sets new rules) has an empty change. A member's *seat* has its role and limits. The *electorate* is the voters,
+with the facts that policies use. A *turn* is a request to an agent, as for a plan or a revision; a proposal may answer
+one. A proposal *wakes* a run if it gives new work to a run that had none left.
 """
 
 from __future__ import annotations
@@ -12,6 +17,7 @@ from hexdag_lab.core.base.errors import AlreadyDecided, NotAllowed, Refused, Sta
 from hexdag_lab.core.base.limits import large_graph, long_reason, many_open
 from hexdag_lab.core.base.titles import unfit_title
 from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.conflict import Conflict
 from hexdag_lab.core.dag.renaming import renamed
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
@@ -32,7 +38,7 @@ from hexdag_lab.core.proposals.tool_call import only_by_its_node, replaced_call
 from hexdag_lab.core.proposals.turn import AgentTurn
 from hexdag_lab.core.runs.budget import Budget
 from hexdag_lab.core.studies.terms import StudyExtension, StudyTerms
-from hexdag_lab.core.votes.agent import Role, Seat, how_to_join
+from hexdag_lab.core.votes.agent import LAB, Role, Seat, how_to_join
 from hexdag_lab.core.votes.ballot import BY_DEFAULT, Ballot, Choice
 from hexdag_lab.core.votes.policies.people import deadline_of, opinion_of
 from hexdag_lab.core.votes.policy import Electorate, Verdict
@@ -41,34 +47,34 @@ from . import call_ballots, signatures
 from .advice import may_advise, record_advice, with_reviews
 from .agent_suspension import suspend
 from .apply_proposal import (
-    MOVED,
     approve,
-    conflict,
     deciders,
     end,
+    end_in_conflict,
+    message_with_fix,
     missing_votes,
-    said,
+    still_awaited_nodes,
     voters,
     voters_for,
-    waiting,
     why_and_check,
 )
-from .checks import CHECKS, landing_check
-from .conflicts import reused_name
+from .checks import CHECKS, refusal_of_apply_from
+from .conflicts import conflict_over_reused_name
 from .deciders import rule_checks
 from .edits import object_to_original, refusal_of_edit
 from .electorate import may_join, may_vote
 from .generated_names import free_names
-from .holding import note_answer
-from .kinds import checked, rules_for
+from .holding import link_to_holds
+from .kinds import rules_for, with_checks
 from .lineage import came_too_late, turn_of
-from .other_results import forged
+from .other_results import why_values_are_refused
 from .param_merging import with_merged_params
 from .precedence import winner
 from .renewal import renewal, renewal_id, with_renewal
 from .tool_voters import callers_of, latest_request, refer_if_needed
 
 REST = "the run rests"  #: the `cause` of proposals that an agent makes in answer to the end of a run
+LOWEST_PRIORITY = -100
 HIGHEST_PRIORITY = {Role.ORCHESTRATOR: 100, Role.EXECUTOR: 10}
 
 
@@ -79,50 +85,68 @@ def propose(step: Step, message: ms.Propose) -> None:
     nothing in the journal.
     """
     state = step.state
-    seat = _acting_seat(state, message.by, "propose")
-    # `steers` is what a proposal asks for instead of a change of the graph, such as the run's end or a study.
-    if isinstance(message.steers, End) and (steer_refusal := may_steer(state, message.by)) is not None:
-        return step.reply(steer_refusal)
-    if isinstance(seat, Refused):
-        return step.reply(seat)
-    if isinstance(message.steers, StudyTerms | StudyExtension) and not seat.human:
-        text = (
-            f"only a person may {'open' if isinstance(message.steers, StudyTerms) else 'extend'} a study, "
-            f"not {message.by}"
-        )
-        return step.reply(NotAllowed(text, rule="person", fix=f"ask {state.owner} to do it"))
-    if (signature_refusal := signatures.refused(state, message, step.at)) is not None:
-        return step.reply(signature_refusal)
-    # A sender may repeat its command after a lost reply, and then gets the same id again.
-    if message.id in state.proposals:
-        id_taken = Refused(f"proposal {message.id} is another change", rule="id-taken", fix="choose another id")
-        return step.reply(message.id if _is_said_again(message, state.proposals[message.id]) else id_taken)
-    if state.finished or (isinstance(message.steers, Move | End | NewRules) and state.resting):
-        return step.reply(at_rest(state))
-    # The change has to be made on a version of this run, though not on the latest one.
-    version = state.version_of(message.changeset.base)
-    refusal = _why_no_proposal(state, message) if version is not None else _STALE
-    if version is None or refusal is not None:
+    if (refusal := _refusal_of_sender(state, message, step.at)) is not None:
         return step.reply(refusal)
-    priority = max(-100, min(message.priority, HIGHEST_PRIORITY[seat.role]))
-    is_idle = _is_idle(state)
-    proposal = Proposal(
-        message.id,
-        message.by,
-        message.changeset,
-        version.number,
-        message.reason,
-        priority,
-        message.apply_from,
-        step.at,
-        ProposalState.CHECKING,
+    if message.id in state.proposals:
+        return step.reply(_reply_to_known_id(message, state.proposals[message.id]))
+    needs_active_run = isinstance(message.steers, Move | End | NewRules)
+    if state.finished or (needs_active_run and state.resting):
+        return step.reply(at_rest(state))
+    base_version = state.version_of(message.changeset.base)  # any version of this run will do
+    if base_version is None:
+        return step.reply(_STALE)
+    if (refusal := _refusal_of_content(state, message)) is not None:
+        return step.reply(refusal)
+
+    seat = state.seats[message.by]
+    turn = state.discussion.open_turn(message.turn, message.by)
+    proposal = _new_proposal(state, message, base_version.number, step.at)
+    proposal = replace(proposal, changeset=_with_intent(state, proposal, seat, turn))
+    _check_and_open(step, proposal, seat, _agent_wakes_run(state, message, proposal, turn), turn)
+    _update_what_it_answers(step, message, turn)
+    return step.reply(message.id)
+
+
+def _refusal_of_sender(state: RunState, message: ms.Propose, at: float) -> Refused | None:
+    """Return a refusal if the sender may not make this kind of proposal, or has not signed it properly."""
+    if isinstance(message.steers, End) and (refusal := may_steer(state, message.by)) is not None:
+        return refusal
+    seat = _acting_seat(state, message.by, "propose")
+    if isinstance(seat, Refused):
+        return seat
+    if isinstance(message.steers, StudyTerms | StudyExtension) and not seat.human:
+        verb = "open" if isinstance(message.steers, StudyTerms) else "extend"
+        text = f"only a person may {verb} a study, not {message.by}"
+        return NotAllowed(text, rule="person", fix=f"ask {state.owner} to do it")
+    return signatures.refused(state, message, at)
+
+
+def _reply_to_known_id(message: ms.Propose, proposal: Proposal) -> str | Refused:
+    """Return the id again to a sender who repeats a command, as after a lost reply. Refuse any other use of the id."""
+    if _is_said_again(message, proposal):
+        return message.id
+    return Refused(f"proposal {message.id} is another change", rule="id-taken", fix="choose another id")
+
+
+def _new_proposal(state: RunState, message: ms.Propose, base: int, at: float) -> Proposal:
+    """Return the proposal that a command asks for, before any check. `base` is the version that it was made on."""
+    highest_priority = HIGHEST_PRIORITY[state.seats[message.by].role]
+    return Proposal(
+        id=message.id,
+        by=message.by,
+        changeset=message.changeset,
+        base=base,
+        reason=message.reason,
+        priority=max(LOWEST_PRIORITY, min(message.priority, highest_priority)),
+        apply_from=message.apply_from,
+        at=at,
         raises=message.raises,
         in_reply_to=message.in_reply_to,
-        depth=_depth(state, message),
+        depth=_length_of_chain(state, message),
         checked=state.version,
         proof=message.proof,
         steers=message.steers,
-        idle_at=state.version if is_idle else 0,
+        idle_at=state.version if _is_idle(state) else 0,
         notebook=message.notebook,
         node=message.node,
         fix=message.fix,
@@ -131,27 +155,31 @@ def propose(step: Step, message: ms.Propose) -> None:
         shown_cases=cases_shown_to(state, message.by),
         back_to=message.back_to,
         title=message.title,
-        edits=message.edits,
+        # The revision of a person's edit is an edit of the same original.
+        edits=state.proposals[message.in_reply_to].edits if message.in_reply_to else message.edits,
     )
-    # An agent must not keep a run going by itself, so its proposal needs a person's vote if it would wake the run.
-    is_after_end = message.steers is None and (is_idle or state.ending is not None)
-    wakes_run = not seat.human and (is_after_end or message.cause == REST)
-    if (turn := state.discussion.open_turn(message.turn, message.by)) is not None:
-        wakes_run = _wakes_in_turn(state, turn)
-    if message.in_reply_to:  # the revision of an edit is an edit too
-        proposal = replace(proposal, edits=state.proposals[message.in_reply_to].edits)
-    proposal = replace(proposal, changeset=_with_intent(state, proposal, seat, turn))
-    _check_and_open(step, proposal, seat, wakes_run, turn)
+
+
+def _update_what_it_answers(step: Step, message: ms.Propose, turn: AgentTurn | None) -> None:
+    """Update the turn, the holds and the earlier proposals that a newly recorded proposal answers."""
     if turn is not None:
         step.emit(ev.TurnEnded, agent=message.by, turn=turn.id, state="proposed", proposed=message.id)
-    note_answer(step, message)
-    if message.edits:
+    link_to_holds(step, message)
+    if message.edits:  # a person who edits somebody's proposal thereby votes against the original
         object_to_original(step, message, step.state.proposals[message.edits])
     # A revision replaces the earlier proposal only if the revision itself has not failed.
     if message.in_reply_to and step.state.proposals[message.id].state in _STANDS:
         _take_place(step, message.in_reply_to, message.id, message.by)
-    step.reply(message.id)
-    return None
+
+
+def _agent_wakes_run(state: RunState, message: ms.Propose, proposal: Proposal, turn: AgentTurn | None) -> bool:
+    """Return whether an agent's proposal would wake the run. It then needs a person, or a run might never end."""
+    if turn is not None:
+        return _wakes_in_turn(state, turn)
+    if state.seats[message.by].human:
+        return False
+    is_run_over = bool(proposal.idle_at) or state.ending is not None
+    return message.cause == REST or (is_run_over and message.steers is None)
 
 
 def _wakes_in_turn(state: RunState, turn: AgentTurn) -> bool:
@@ -171,22 +199,19 @@ def _wakes_in_turn(state: RunState, turn: AgentTurn) -> bool:
 
 
 def _with_intent(state: RunState, proposal: Proposal, seat: Seat, turn: AgentTurn | None) -> Changeset:
-    """Return a new proposal's change, marked with what follows from its proposer and its occasion.
-
-    An agent's new edges rerun the nodes that they lead to. The revision of a proposal that came too late also
-    interrupts those nodes. Nodes that a person has asked for in a message are marked as requested.
-    """
+    """Return a new proposal's change with its `intent`: flags that depend on its proposer and its occasion."""
     change = proposal.changeset
+    revised_proposal = state.proposals.get(proposal.in_reply_to)
+    # If an agent gives a finished node a further input, that node runs again, without the usual `finished="rerun"`.
     if change.edges and not seat.human:
         change = change.with_intent(reruns_targets=True)
-    earlier_proposal = state.proposals.get(proposal.in_reply_to)
-    if came_too_late(earlier_proposal):
+    # If the earlier proposal was rejected because such a node had begun meanwhile, its revision may interrupt the node.
+    if came_too_late(revised_proposal):
         change = change.with_intent(interrupts_targets=True)
-    answers_message = turn is not None and turn.occasion == "message"
-    # A requested node runs even if the graph has an equal one. `generated` has the nodes that the lab has named.
-    if change.intent.generated and (
-        answers_message or (earlier_proposal and earlier_proposal.changeset.intent.is_requested)
-    ):
+    # A model's new node (`generated`) is usually merged with an equal node of the graph. Not if a person asked for it.
+    answers_person = turn is not None and turn.occasion == "message"
+    revises_request = revised_proposal is not None and revised_proposal.changeset.intent.is_requested
+    if change.intent.generated and (answers_person or revises_request):
         change = change.with_intent(is_requested=True)
     return change
 
@@ -237,78 +262,89 @@ def propose_finding(step: Step, message: ms.ProposeFinding) -> None:
 _STALE = StaleBase(
     "this change is not based on a version of this run", rule="stale-base", fix="create it again: Changeset.on(run.dag)"
 )
+#: the states of a proposal that has not failed
 _STANDS = (ProposalState.OPEN, ProposalState.APPROVED, ProposalState.APPLIED)
 
 
 def _is_idle(state: RunState) -> bool:
-    """Return whether the run has no work of its own: it rests, or only proposals and trials keep it awake.
+    """Return whether the run has no work of its own: it rests, or only trials, turns and proposals keep it awake.
 
-    An agent needs a person to wake an idle run, and must not get around that rule by keeping a proposal open. A run is
-    not idle until its agents have heard of its last nodes, so that they can still react.
+    An agent needs a person to wake an idle run, and must not get around that rule by keeping a proposal open.
     """
     if state.resting:
         return True
-    if state.left:
+    if state.left:  # the number of unfinished nodes
         return False
-    # The run was at rest on this version, and only a trial or a discussion has woken it.
+    # The run has rested on this version, until a proposal was tried out, or an agent was given a turn.
     if any(trial.was_resting and trial.version == state.version for trial in state.trial_records.values()):
         return True
     if state.discussion.woken_at == state.version:
         return True
-    # Or only open proposals keep it awake, or an earlier proposal has already found it idle on this version.
-    have_agents_heard = all(hooked_seq >= state.hookable for hooked_seq in state.hooks.values())
-    return (have_agents_heard and bool(state.open)) or any(
-        proposal.idle_at == state.version for proposal in state.proposals.values()
-    )
+    # Only open proposals keep the run awake. But agents may first react to its last events: `hooks` has the number of
+    # the latest event that each agent has handled, and `hookable` that of the latest event for agents.
+    have_agents_reacted = all(handled_seq >= state.hookable for handled_seq in state.hooks.values())
+    if state.open and have_agents_reacted:
+        return True
+    # Once a proposal has found the run idle, the run stays idle until its next version.
+    return any(proposal.idle_at == state.version for proposal in state.proposals.values())
 
 
-def _why_no_proposal(state: RunState, message: ms.Propose) -> Refused | None:
-    """Return why a command cannot become a proposal at all; None if it can.
+def _refusal_of_content(state: RunState, message: ms.Propose) -> Refused | None:
+    """Return a refusal if what a command says cannot become a proposal at all.
 
     Unlike a failed check, such a refusal goes only to the sender, and is not journaled.
     """
+    change = message.changeset
     if message.turn and state.discussion.open_turn(message.turn, message.by) is None:
         return AlreadyDecided(f"the turn of {message.by} is over", rule="decided", fix="wait for the next one")
-    node_count = len(state.dag) + len(message.changeset.added) - len(message.changeset.removed)
-    limit_refusal = (
+    node_count = len(state.dag) + len(change.added) - len(change.removed)
+    # Each of these returns a refusal or None, and the first refusal counts.
+    return (
         long_reason(message.reason)
         or unfit_title(message.title)
         or many_open(state.open_changes)
         or large_graph(node_count)
+        or _refusal_of_values(state, change, message.by)
+        or unfit_notes(state, change, message.by)
+        or refusal_of_apply_from(state, message.apply_from)
+        or (refusal_of_edit(state, message) if message.edits else None)
+        or _refusal_of_revision(state, message)
+        or _refusal_of_steering_or_budget(state, message)
     )
-    if limit_refusal is not None:
-        return limit_refusal
-    # Only a person may set a value by hand, and a restored value must be one that the run really had.
-    if (message.changeset.results or message.changeset.inputs) and (
-        text := forged(state, message.changeset, message.by)
-    ):
+
+
+def _refusal_of_values(state: RunState, change: Changeset, by: str) -> Refused | None:
+    """Refuse results and inputs that a change sets, unless a person sets them, or the run really had them before."""
+    if (change.results or change.inputs) and (text := why_values_are_refused(state, change, by)):
         return NotAllowed(text, rule="result", fix="run.set_result(node, value) as a person, or run.revert(to=…)")
-    if (refusal := unfit_notes(state, message.changeset, message.by)) is not None:
-        return refusal
-    timing_check = landing_check(state, message.apply_from)
-    if timing_check is not None:
-        return Refused(timing_check.message, rule=timing_check.rule, fix=timing_check.fix)
-    if message.edits and (refusal := refusal_of_edit(state, message)) is not None:
-        return refusal
-    if message.in_reply_to:
-        original = state.proposals.get(message.in_reply_to)
-        if original is None:
-            return _unknown(message.in_reply_to)
-        if original.call is not None:
-            return only_by_its_node(original.id, "replaced")
-        if original.by != message.by:
-            text = f"{original.id} is a proposal of {original.by}, so {message.by} cannot replace it"
-            return NotAllowed(text, rule="not-yours", fix="propose without in_reply_to")
-    if message.steers is not None and not (message.changeset.empty and message.raises is None):
+    return None
+
+
+def _refusal_of_revision(state: RunState, message: ms.Propose) -> Refused | None:
+    """Refuse a revision, unless it replaces a proposal of the same member, and that is no call of a tool."""
+    if not message.in_reply_to:
+        return None
+    original = state.proposals.get(message.in_reply_to)
+    if original is None:
+        return _unknown(message.in_reply_to)
+    if original.call is not None:
+        return only_by_its_node(original.id, "replaced")
+    if original.by != message.by:
+        text = f"{original.id} is a proposal of {original.by}, so {message.by} cannot replace it"
+        return NotAllowed(text, rule="not-yours", fix="propose without in_reply_to")
+    return None
+
+
+def _refusal_of_steering_or_budget(state: RunState, message: ms.Propose) -> Refused | None:
+    """Refuse a command that asks for two kinds of things at once, or for rules or a budget that the run cannot take."""
+    if message.steers is not None and (not message.changeset.empty or message.raises is not None):
         text = "one proposal cannot both steer a run and change its graph or budget"
         return Refused(text, rule="steer", fix="propose one after the other")
     if isinstance(message.steers, NewRules):
         return _unfit_rules(state, message.steers)
-    return (
-        None
-        if message.raises is None
-        else _why_no_raise(state.budget or Budget(), message.raises, message.changeset.empty)
-    )
+    if message.raises is not None:
+        return _why_no_raise(state.budget or Budget(), message.raises, is_only_change=message.changeset.empty)
+    return None
 
 
 def _unfit_rules(state: RunState, rules: NewRules) -> Refused | None:
@@ -352,27 +388,45 @@ def _why_no_raise(limits: Budget, raises: Budget, is_only_change: bool) -> Refus
     return Refused(text, rule="budget", fix="run.raise_budget(cost=…), for a limit set by start(…, budget=…)")
 
 
-def _depth(state: RunState, message: ms.Propose) -> int:
-    """Return the length of the chain of proposals that led to this one, which is 1 for a first proposal.
+def _length_of_chain(state: RunState, message: ms.Propose) -> int:
+    """Return how many proposals have led to this one, itself included. The proposal stores that as its `depth`.
 
-    Agents have a cap on this depth, so that they cannot answer each other for ever. A proposal is caused by the one
-    that it revises, that came last before the run's rest, that added the node to which it reacts, or that it undoes.
+    If p2 revises p1, and p3 reacts to a node that p2 has added, the length for p3 is 3. Agents have a cap on it, so
+    that they cannot answer each other for ever.
     """
-    causes = [message.in_reply_to, message.cause]
-    # `message.cause` is a proposal, a node, or REST for the run's end. Only ids of proposals count at the end.
-    if message.cause == REST and (
-        changes := [proposal for proposal in state.proposals.values() if proposal.call is None]
-    ):
-        causes.append(max(changes, key=lambda proposal: proposal.decided_at or proposal.at).id)
-    causes += [
-        version.proposal
-        for version in state.versions
-        if version.proposal and _added(state.proposals[version.proposal], message.cause)
-    ][-1:]
-    latest_change = None if state.seats[message.by].human else _latest_change(state, message.changeset)
-    if latest_change is not None and latest_change.by != message.by and _undoes(message, latest_change):
-        causes.append(latest_change.id)
-    return 1 + max(state.proposals[cause].depth if cause in state.proposals else 0 for cause in causes)
+    # `message.cause` is what the proposer reacts to: a proposal's id, a node's name, or REST for the end of the run.
+    causes = (
+        state.proposals.get(message.in_reply_to),
+        state.proposals.get(message.cause),
+        _proposal_that_added(state, message.cause),
+        _last_proposal(state) if message.cause == REST else None,
+        _proposal_undone_by_agent(state, message),
+    )
+    return 1 + max((cause.depth for cause in causes if cause is not None), default=0)
+
+
+def _proposal_that_added(state: RunState, node: str) -> Proposal | None:
+    """Return the applied proposal that last added a node of this name, if any."""
+    for version in reversed(state.versions):
+        if version.proposal and _adds_node(state.proposals[version.proposal], node):
+            return state.proposals[version.proposal]
+    return None
+
+
+def _last_proposal(state: RunState) -> Proposal | None:
+    """Return the proposal that was made or decided last, apart from calls of tools."""
+    proposals = [proposal for proposal in state.proposals.values() if proposal.call is None]
+    return max(proposals, key=lambda proposal: proposal.decided_at or proposal.at, default=None)
+
+
+def _proposal_undone_by_agent(state: RunState, message: ms.Propose) -> Proposal | None:
+    """Return the latest change of the same nodes, if an agent now takes back a part of it, and it is not its own."""
+    if state.seats[message.by].human:
+        return None
+    latest_change = _latest_change(state, message.changeset)
+    if latest_change is None or latest_change.by == message.by:
+        return None
+    return latest_change if _undoes(message, latest_change) else None
 
 
 def _latest_change(state: RunState, change: Changeset) -> Proposal | None:
@@ -393,7 +447,7 @@ def _undoes(message: ms.Propose, other: Proposal) -> bool:
     return any(new.after == old.old for new, old in nodes) or any(new.new == old.old for new, old in edges)
 
 
-def _added(proposal: Proposal, node: str) -> bool:
+def _adds_node(proposal: Proposal, node: str) -> bool:
     change = proposal.changeset.nodes.get(node)
     return change is not None and change.old is None
 
@@ -411,16 +465,9 @@ def _is_said_again(message: ms.Propose, proposal: Proposal) -> bool:
     sent_change, recorded_change = message.changeset, proposal.sent or proposal.changeset
     has_nodes = all(sent_change.nodes.get(name) == change for name, change in recorded_change.nodes.items())
     has_edges = all(sent_change.edges.get(edge) == change for edge, change in recorded_change.edges.items())
-    is_same_change = (
-        has_nodes
-        and has_edges
-        and (sent_change.handling, sent_change.notes) == (recorded_change.handling, recorded_change.notes)
-    )
-    return is_same_change and (message.by, message.raises, message.steers) == (
-        proposal.by,
-        proposal.raises,
-        proposal.steers,
-    )
+    has_same_options = (sent_change.handling, sent_change.notes) == (recorded_change.handling, recorded_change.notes)
+    is_same_request = (message.by, message.raises, message.steers) == (proposal.by, proposal.raises, proposal.steers)
+    return has_nodes and has_edges and has_same_options and is_same_request
 
 
 def _acting_seat(state: RunState, member: str, verb: str) -> Seat | NotAllowed:
@@ -430,60 +477,62 @@ def _acting_seat(state: RunState, member: str, verb: str) -> Seat | NotAllowed:
     """
     seat = state.seats.get(member)
     if seat is None:
-        return NotAllowed(
-            f"{member!r} is not a member of this run, so may not {verb}",
-            rule="stranger",
-            fix=how_to_join(state.owner, member),
-        )
+        text = f"{member!r} is not a member of this run, so may not {verb}"
+        return NotAllowed(text, rule="stranger", fix=how_to_join(state.owner, member))
     if seat.role is Role.OBSERVER:
         return NotAllowed(f"{member} is an observer, so may not {verb}", rule="observer", fix="ask an orchestrator")
     return seat
 
 
 def _check_and_open(step: Step, proposal: Proposal, seat: Seat, wakes: bool, turn: AgentTurn | None = None) -> None:
-    """Check a new proposal against the latest version, and open its vote.
+    """Check a new proposal against the latest version, and open its vote. `wakes` is passed on to `open_vote`.
 
     A proposal that conflicts with that version, or that would change nothing, is recorded and ends at once.
     """
     fitted_proposal = _fit_to_latest(step, proposal, turn)
-    outcome = reused_name(step.state, fitted_proposal) or checked(step.state, fitted_proposal, seat)
-    if isinstance(outcome, Proposal):
-        return open_vote(
-            step, replace(outcome, sent=outcome.sent or signatures.sent(proposal, outcome.changeset)), wakes
-        )
-    step.emit(ev.ProposalMade, proposal=proposal)
-    # Nothing is left of the change: the graph already has all of it.
-    if outcome is None:
-        return end(step, ev.ProposalSuperseded, proposal.id, "already applied", MOVED)
-    return conflict(step, proposal, outcome, MOVED)
+    name_conflict = conflict_over_reused_name(step.state, fitted_proposal)
+    match name_conflict or with_checks(step.state, fitted_proposal, seat):
+        case Conflict() as conflict:
+            step.emit(ev.ProposalMade, proposal=proposal)
+            end_in_conflict(step, proposal, conflict, by=LAB)
+        case None:  # the run already has all that the proposal asks for
+            step.emit(ev.ProposalMade, proposal=proposal)
+            end(step, ev.ProposalSuperseded, proposal.id, "already applied", by=LAB)
+        case Proposal() as checked_proposal:
+            # The signature is for the change as it was sent. If the voters get another one, `sent` keeps the first.
+            sent_change = checked_proposal.sent or signatures.signed_original(proposal, checked_proposal.changeset)
+            open_vote(step, replace(checked_proposal, sent=sent_change), wakes)
 
 
 def _fit_to_latest(step: Step, proposal: Proposal, turn: AgentTurn | None) -> Proposal:
-    """Return a new proposal, fitted to what has changed in the graph since the proposal's base.
+    """Return a new proposal, fitted to what others have changed since the version that it was made on.
 
-    Generated names that are taken by now are replaced, and the parameters that others have set are merged in. If that
-    alters the change, `sent` keeps the original, because the proposer has signed the original.
+    If that alters the change, `sent` keeps the original, because the proposer has signed the original.
     """
     sent_change = proposal.changeset
-    renamed_proposal = replace(proposal, changeset=renamed(sent_change, free_names(step.state, proposal, turn)))
-    merged_change = with_merged_params(step.state, renamed_proposal, step.takes_params)
-    if merged_change is not renamed_proposal.changeset:
+    # Replace generated node names that are taken by now, and merge in the parameters that others have set. Each of the
+    # two steps returns the very same object if it has nothing to do.
+    renamed_change = renamed(sent_change, free_names(step.state, proposal, turn))
+    merged_change = with_merged_params(step.state, replace(proposal, changeset=renamed_change), step.takes_params)
+    if merged_change is not renamed_change:  # it now builds on the latest version
         return replace(proposal, changeset=merged_change, sent=sent_change, base=step.state.version)
-    return proposal if merged_change is sent_change else replace(renamed_proposal, sent=sent_change)
+    if renamed_change is not sent_change:
+        return replace(proposal, changeset=renamed_change, sent=sent_change)
+    return proposal
 
 
 def open_vote(step: Step, proposal: Proposal, wakes: bool = False) -> None:
     """Record a proposal with its voters. Reject it if a check has failed, and otherwise ask for the votes.
 
-    `wakes` says that an agent wants to wake a run that rests.
+    `wakes` says that an agent would give new work to a run that had none left, so that a person has to approve.
     """
     electorate = replace(rules_for(proposal).electorate(step.state), wakes=wakes)
     step.emit(ev.ProposalMade, proposal=replace(proposal, electorate=electorate))
     failed_checks = [check for check in proposal.checks if not check.ok]
     if failed_checks:
-        return end(step, ev.ProposalRejected, proposal.id, said(failed_checks[0]), CHECKS)
+        return end(step, ev.ProposalRejected, proposal.id, message_with_fix(failed_checks[0]), CHECKS)
     step.emit(ev.ProposalOpened, proposal=proposal.id, by=proposal.by)
-    # Some proposals need no ballot, such as the owner's own under the default policy.
+    # Ask the policy at once, since some proposals need no ballot, such as the owner's own under the default policy.
     settle(step, proposal.id)
     step.effects += missing_votes(step.state.proposals[proposal.id])
     return None
@@ -510,27 +559,20 @@ def cast_ballot(step: Step, message: ms.CastBallot) -> None:
         return step.reply(replaced_call(proposal.id, latest_request(step.state, proposal).id))
     earlier_ballot = proposal.cast().get(message.by)
     if _is_as_voted(step.state, proposal, message):
-        return step.reply(True)  # a button and then a cell say the same
+        return step.reply(True)  # as when somebody clicks Approve, and then also runs `p.approve()`
     if not takes_ballot(step.state, proposal, message.by):
         return step.reply(_already_decided(proposal))
     if (refusal := _invalid(step.state, message, step.at)) is not None:
         return step.reply(refusal)
-    ballot_content = (message.choice, message.reason, message.nodes, message.most_lost, message.most_cost)
-    if (
-        earlier_ballot is None
-        or message.arguments
-        or (
-            earlier_ballot.choice,
-            earlier_ballot.reason,
-            earlier_ballot.nodes,
-            earlier_ballot.most_lost,
-            earlier_ballot.most_cost,
-        )
-        != ballot_content
-    ):
+    is_repeated = earlier_ballot is not None and _content_of(earlier_ballot) == _content_of(message)
+    if message.arguments or not is_repeated:  # corrected arguments of a call are always recorded
         _count(step, message)
     step.reply(True)
     return None
+
+
+def _content_of(ballot: Ballot | ms.CastBallot) -> tuple[object, ...]:
+    return ballot.choice, ballot.reason, ballot.nodes, ballot.most_lost, ballot.most_cost
 
 
 def _is_as_voted(state: RunState, proposal: Proposal, message: ms.CastBallot) -> bool:
@@ -747,39 +789,41 @@ def _record_absence(step: Step, message: ms.VoterAbsent) -> None:
 def settle(step: Step, id_: str, at: float | None = None) -> None:
     """Ask the policy whether an open proposal is decided, and if so, approve, expire or reject the proposal.
 
-    `at` is the time at which a ballot was cast, and defaults to now. A ballot may arrive after the deadline although it
-    was cast in time. More such ballots may follow, so the deadline then waits for the next tick.
+    The policy is asked as of the time `at`, which defaults to now. A ballot that was cast in time but arrives late
+    passes its own time, so that the deadline does not end the vote before other such ballots have arrived.
     """
     at = step.at if at is None else min(at, step.at)
-    # First see whether a person is needed by now: for a tool's call, or for a change of a queue.
-    refer_if_needed(step, step.state.proposals[id_])
-    refer_change(step, step.state.proposals[id_])
+    # Agents may have lost their right to decide alone since the vote opened. The vote is then referred to a person.
+    refer_if_needed(step, step.state.proposals[id_])  # for a call of a tool
+    refer_change(step, step.state.proposals[id_])  # for a change of a queue
     proposal = step.state.proposals[id_]
-    if proposal.state is not ProposalState.OPEN or proposal.electorate is None or step.state.is_suspended(proposal):
-        return
     electorate = proposal.electorate
+    if proposal.state is not ProposalState.OPEN or electorate is None:
+        return
+    if step.state.is_suspended(proposal):  # a person's edit of the proposal is decided first
+        return
     for ballot in _default_ballots(step, proposal, electorate, at):
         step.emit(ev.BallotCast, proposal=id_, ballot=ballot)
     proposal = step.state.proposals[id_]
     opinion = opinion_of(step.state.policy_for(proposal), proposal.cast(), electorate, at)
     if opinion.verdict in (Verdict.YES, Verdict.NONE):  # NONE: no rule of the policy applies, so none objects
         approve(step, proposal, opinion.text)
-        if not waiting(step.state, step.state.proposals[id_]):
-            rules_for(step.state.proposals[id_]).apply(step, voters(proposal))
+        approved_proposal = step.state.proposals[id_]
+        if not still_awaited_nodes(step.state, approved_proposal):
+            rules_for(approved_proposal).apply(step, voters(proposal))
     elif opinion.verdict is Verdict.NO and opinion.expired:
         end(step, ev.ProposalExpired, id_, opinion.text, "the deadline")
     elif opinion.verdict is Verdict.NO:
-        test_summary = summary_of_change(step.state, id_)
-        rejecters = voters_for(proposal, ProposalState.REJECTED)
-        end(
-            step,
-            ev.ProposalRejected,
-            id_,
-            opinion.text,
-            rejecters,
-            broken_cases=0 if test_summary is None else len(test_summary.broken),
-        )
-        pass_on_review(step, id_)  # if a study has made the proposal, it hears of the rejection
+        _reject(step, proposal, opinion.text)
+
+
+def _reject(step: Step, proposal: Proposal, why: str) -> None:
+    """Record the voters' no, with the number of a queue's past cases that broke in the proposal's test."""
+    test_summary = summary_of_change(step.state, proposal.id)
+    broken_count = 0 if test_summary is None else len(test_summary.broken)
+    rejecters = voters_for(proposal, ProposalState.REJECTED)
+    end(step, ev.ProposalRejected, proposal.id, why, rejecters, broken_cases=broken_count)
+    pass_on_review(step, proposal.id)  # if a study has made the proposal, it hears of the rejection
 
 
 def _settle_late(step: Step, id_: str, at: float) -> None:
@@ -795,7 +839,7 @@ def _settle_late(step: Step, id_: str, at: float) -> None:
 def _default_ballots(step: Step, proposal: Proposal, electorate: Electorate, at: float) -> list[Ballot]:
     """Return the default ballots of the agents that have not voted by the deadline; none before the deadline.
 
-    These ballots count before the deadline itself decides a proposal that is still pending.
+    An agent's default is its `otherwise=`. These ballots are counted first, so they may still decide the proposal.
     """
     deadline = deadline_of(step.state.policy_for(proposal), electorate)
     if deadline is None or at < deadline:

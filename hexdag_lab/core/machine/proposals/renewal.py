@@ -20,7 +20,7 @@ from hexdag_lab.core.votes.agent import Role
 
 from .apply_proposal import MOVED
 from .generated_names import free_names
-from .kinds import checked, rules_for
+from .kinds import rules_for, with_checks
 from .new_code import rebased_with_code
 
 
@@ -134,7 +134,7 @@ def _copy(state: RunState, old: Proposal, now: float) -> Proposal:
 
 def _checked(state: RunState, new: Proposal) -> Proposal | str:
     """The proposal with its effect and its checks, or what speaks against it."""
-    found = checked(state, new, state.seats.get(new.by))
+    found = with_checks(state, new, state.seats.get(new.by))
     if isinstance(found, Conflict):
         return f"it conflicts with v{state.version}: {found}"
     if found is None:

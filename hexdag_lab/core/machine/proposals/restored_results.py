@@ -8,18 +8,21 @@ from hexdag_lab.core.machine.state import RunState, Version
 from hexdag_lab.core.runs.inputs import differing, inputs_after, readers
 
 
-def outdated_results(state: RunState, change: Changeset) -> tuple[str, ...]:
-    """Return the nodes whose restored results were made from other inputs or code than they have after a change."""
-    # Group the nodes by the version from which the change restores their results. A result set by hand has no version.
-    by_version: dict[int, list[str]] = {}
+def stale_restored_nodes(state: RunState, change: Changeset) -> tuple[str, ...]:
+    """Return the nodes to which a revert gives back an old result that no longer fits their code or inputs.
+
+    Say a revert restores the result that `fit` had in v1. If another change gives `fit` a further input while the
+    revert waits for its vote, that result is stale from the start.
+    """
+    nodes_by_version: dict[int, list[str]] = {}
     for name, outcome in change.results.items():
-        if outcome is not None and outcome.version:
-            by_version.setdefault(outcome.version, []).append(name)
-    outdated: list[str] = []
-    for number, names in by_version.items():
+        if outcome is not None and outcome.version:  # only a restored result has the version that it comes from
+            nodes_by_version.setdefault(outcome.version, []).append(name)
+    stale_nodes: list[str] = []
+    for number, restored_nodes in nodes_by_version.items():
         differing_nodes = _made_differently(state, change, state.versions[number - 1])
-        outdated += differing_nodes.intersection(names)
-    return tuple(sorted(outdated))
+        stale_nodes += differing_nodes.intersection(restored_nodes)
+    return tuple(sorted(stale_nodes))
 
 
 def _made_differently(state: RunState, change: Changeset, version: Version) -> set[str]:

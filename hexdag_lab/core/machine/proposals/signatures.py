@@ -18,7 +18,8 @@ A signature is Ed25519 over canonical JSON (RFC 8785). A ballot has these fields
 The other types are "hexdag-lab proposal 1" (with `base`, `apply_from` and `priority`), "hexdag-lab answer 1" (with
 `question` and `value`), "hexdag-lab rating 1" (with `case` and a hash of the `rating`) and "hexdag-lab trial 1".
 
-The signatures in old journals must still verify, so what a released type signs never changes.
+The signatures in old journals must still verify, so what a released type signs never changes. That is why an optional
+field is left out when it is empty.
 """
 
 from __future__ import annotations
@@ -68,89 +69,93 @@ def _origin(run: str, at: float, digest: bytes) -> str:
 def claims(state: RunState, message: Signable) -> Claims:
     """Return the fields that a message's signature has to cover, without the counter and the expiry.
 
-    The message's agent and proposal must be in the run. An optional field is left out when it is empty, so that older
-    signatures still match.
+    The message's agent and proposal must be in the run.
     """
-    signer = {
-        "run": state.run,
-        "origin": origin(state),
-        "agent": message.by,
-        "role": state.seats[message.by].role.value,
+    role = state.seats[message.by].role.value
+    signer = {"run": state.run, "origin": origin(state), "agent": message.by, "role": role}
+    match message:
+        case ms.Propose():
+            return {"type": PROPOSAL, **signer, **_proposal_fields(message)}
+        case ms.SubmitExperiment():
+            return {"type": EXPERIMENT, **signer, **_experiment_fields(message)}
+        case ms.AnswerQuestion():
+            return {"type": ANSWER, **signer, **_answer_fields(state, message)}
+        case ms.RateCase():
+            return {"type": RATING, **signer, **_rating_fields(message)}
+        case ms.TellAgent():
+            return {"type": MESSAGE, **signer, "to": message.agent, "text": message.text, "via": message.via}
+        case ms.TryOut():
+            return {"type": TRIAL, **signer, **_trial_fields(state, message)}
+    return {"type": BALLOT, **signer, **_ballot_fields(state, message)}
+
+
+def _proposal_fields(message: ms.Propose) -> Claims:
+    fields: dict[str, str | int] = {
+        "proposal": message.id,
+        "reason": message.reason,
+        "priority": message.priority,
+        "digest": message.changeset.digest.hex(),
+        "base": message.changeset.base.hex(),
+        "apply_from": message.apply_from,
     }
-    if isinstance(message, ms.Propose):
-        change_fields = {
-            "digest": message.changeset.digest.hex(),
-            "base": message.changeset.base.hex(),
-            "apply_from": message.apply_from,
-        }
-        optional_fields = {} if message.raises is None else {"raises": signable(message.raises).decode()}
-        optional_fields |= {} if message.steers is None else {"steers": signable(message.steers).decode()}
-        optional_fields |= {"in_reply_to": message.in_reply_to} if message.in_reply_to else {}
-        optional_fields |= {"notebook": message.notebook} if message.notebook else {}
-        optional_fields |= {"back_to": str(message.back_to)} if message.back_to else {}
-        optional_fields |= {"title": message.title} if message.title else {}
-        optional_fields |= {"edits": message.edits} if message.edits else {}
-        optional_fields |= {"node": message.node} if message.node else {}
-        optional_fields |= {} if message.fix is None else {"fix": hash_of(signable(message.fix)).hex()}
-        return {
-            "type": PROPOSAL,
-            **signer,
-            "proposal": message.id,
-            "reason": message.reason,
-            "priority": message.priority,
-            **change_fields,
-            **optional_fields,
-        }
-    if isinstance(message, ms.SubmitExperiment):
-        change = {"digest": message.change.digest.hex(), "parent": message.parent, "look": message.look}
-        if message.summary is not None:  # so that older signatures still match
-            change["summary"] = hash_of(signable(message.summary)).hex()
-        if message.authors:
-            change["authors"] = hash_of(signable(message.authors)).hex()
-        return {"type": EXPERIMENT, **signer, "reason": message.reason, **change}
-    if isinstance(message, ms.AnswerQuestion):
-        question = state.questions[message.question]
-        digest = hash_of((question.id, question.number, signable(question.ask))).hex()
-        return {
-            "type": ANSWER,
-            **signer,
-            "question": message.question,
-            "digest": digest,
-            "value": message.value,
-            "via": message.via,
-        }
-    if isinstance(message, ms.RateCase):
-        rating = (
-            ()
-            if message.rating is None
-            else (message.rating.value, message.rating.note, message.rating.expect_json, message.rating.stages)
-        )
-        return {"type": RATING, **signer, "case": message.key, "rating": hash_of(rating).hex(), "via": message.via}
-    if isinstance(message, ms.TellAgent):
-        return {"type": MESSAGE, **signer, "to": message.agent, "text": message.text, "via": message.via}
-    if isinstance(message, ms.TryOut):
-        return {"type": TRIAL, **signer, "proposal": message.proposal, "via": message.via, **_tried(state, message)}
-    digest = voted_on(state.proposals[message.proposal])
-    # `str`, because a forged message may have any type there
-    ballot_fields = {"choice": str(message.choice), "reason": message.reason, "via": message.via}
-    ballot_fields |= {"nodes": " ".join(message.nodes)} if message.nodes else {}
-    ballot_fields |= {"most_lost": repr(message.most_lost)} if message.most_lost is not None else {}
-    ballot_fields |= {"most_cost": repr(message.most_cost)} if message.most_cost is not None else {}
-    ballot_fields |= {"in_bulk": "yes"} if message.in_bulk else {}
-    ballot_fields |= {"arguments": message.arguments} if message.arguments else {}
-    ballot_fields |= {"for_all": "yes"} if message.for_all else {}
-    return {"type": BALLOT, **signer, "proposal": message.proposal, "digest": digest, **ballot_fields}
+    optional_fields = {
+        "raises": "" if message.raises is None else signable(message.raises).decode(),
+        "steers": "" if message.steers is None else signable(message.steers).decode(),
+        "in_reply_to": message.in_reply_to,
+        "notebook": message.notebook,
+        "back_to": str(message.back_to) if message.back_to else "",
+        "title": message.title,
+        "edits": message.edits,
+        "node": message.node,
+        "fix": "" if message.fix is None else hash_of(signable(message.fix)).hex(),
+    }
+    return fields | {name: value for name, value in optional_fields.items() if value}
 
 
-def _tried(state: RunState, message: ms.TryOut) -> dict[str, str]:
-    own = message.own_change
-    said = {"sample": "yes" if message.sample else "no"}
-    said["digest"] = voted_on(state.proposals[message.proposal]) if own is None else own.digest.hex()
+def _experiment_fields(message: ms.SubmitExperiment) -> Claims:
+    digest = message.change.digest.hex()
+    fields = {"reason": message.reason, "digest": digest, "parent": message.parent, "look": message.look}
+    if message.summary is not None:
+        fields["summary"] = hash_of(signable(message.summary)).hex()
+    if message.authors:
+        fields["authors"] = hash_of(signable(message.authors)).hex()
+    return fields
+
+
+def _answer_fields(state: RunState, message: ms.AnswerQuestion) -> Claims:
+    question = state.questions[message.question]
+    digest = hash_of((question.id, question.number, signable(question.ask))).hex()
+    return {"question": message.question, "digest": digest, "value": message.value, "via": message.via}
+
+
+def _rating_fields(message: ms.RateCase) -> Claims:
+    rating = message.rating
+    content = () if rating is None else (rating.value, rating.note, rating.expect_json, rating.stages)
+    return {"case": message.key, "rating": hash_of(content).hex(), "via": message.via}
+
+
+def _ballot_fields(state: RunState, message: ms.CastBallot) -> Claims:
+    fields = {"proposal": message.proposal, "digest": voted_on(state.proposals[message.proposal])}
+    # `str`, because a forged message may have any type as its choice.
+    fields |= {"choice": str(message.choice), "reason": message.reason, "via": message.via}
+    fields |= {"nodes": " ".join(message.nodes)} if message.nodes else {}
+    fields |= {"most_lost": repr(message.most_lost)} if message.most_lost is not None else {}
+    fields |= {"most_cost": repr(message.most_cost)} if message.most_cost is not None else {}
+    fields |= {"in_bulk": "yes"} if message.in_bulk else {}
+    fields |= {"arguments": message.arguments} if message.arguments else {}
+    fields |= {"for_all": "yes"} if message.for_all else {}
+    return fields
+
+
+def _trial_fields(state: RunState, message: ms.TryOut) -> Claims:
+    fields = {"proposal": message.proposal, "via": message.via, "sample": "yes" if message.sample else "no"}
+    own_change = message.own_change  # a change that is tried without a proposal
+    fields["digest"] = voted_on(state.proposals[message.proposal]) if own_change is None else own_change.digest.hex()
     if message.plan is not None:
-        said["plan"] = hash_of(signable(replace(message.plan, changeset=None))).hex()
+        fields["plan"] = hash_of(signable(replace(message.plan, changeset=None))).hex()
     if message.cases is not None:
-        said["plan"] = f"{message.cases} cases, budget {message.budget}"
-    return said
+        fields["plan"] = f"{message.cases} cases, budget {message.budget}"
+    return fields
 
 
 def voted_on(proposal: Proposal) -> str:
@@ -164,45 +169,44 @@ def voted_on(proposal: Proposal) -> str:
 
 
 def refused(state: RunState, message: Signable, at: float) -> Refused | None:
-    """Return why a message's signature does not count at the time `at`; None if it counts or none is needed."""
-    key, proof = state.seats[message.by].key, message.proof
+    """Return a refusal unless a message is properly signed at the time `at`, or its sender needs no signature."""
+    key = state.seats[message.by].key  # the member's public key; empty if it has none
+    proof = message.proof  # the signed text, with the key that has signed it
     if proof is None and not key:
         return None
     if proof is None:
-        return NotAllowed(
-            f"{message.by} has a key in this run, and this is not signed with it",
-            rule="unsigned",
-            fix="do it from a process that can read the key file of that agent, or pass it with --key",
-        )
+        text = f"{message.by} has a key in this run, and this is not signed with it"
+        fix = "do it from a process that can read the key file of that agent, or pass it with --key"
+        return NotAllowed(text, rule="unsigned", fix=fix)
     if proof.key != key:
         text = f"this is signed with the key {proof.key[:16]}…, which does not belong to {message.by}"
-        return NotAllowed(
-            text, rule="unknown-key", fix=f"sign with the key {key[:16]}…" if key else "add it with a key"
-        )
+        fix = f"sign with the key {key[:16]}…" if key else "add it with a key"
+        return NotAllowed(text, rule="unknown-key", fix=fix)
     return _mismatch(claims(state, message), proof) or _replayed(state, message.by, proof) or expired(proof, at)
 
 
 def _mismatch(expected_claims: Claims, proof: Proof) -> Refused | None:
     """Return a refusal for the first field in which the signed text differs from the expected; None if none does."""
     signed_claims = proof.claims
-    # `_RULES` has the order of the checks. Types are compared too, because in Python 1 == True == 1.0.
-    for field in sorted(expected_claims, key=lambda name: list(_RULES).index(name) if name in _RULES else len(_RULES)):
-        if signed_claims.get(field) != expected_claims[field] or type(signed_claims[field]) is not type(
-            expected_claims[field]
-        ):
+    # The fields of `_RULES` come first, because they have refusals of their own.
+    fields = [field for field in _RULES if field in expected_claims]
+    fields += [field for field in expected_claims if field not in _RULES]
+    for field in fields:
+        signed_value, expected_value = signed_claims.get(field), expected_claims[field]
+        # Types are compared too, because in Python 1 == True == 1.0.
+        if signed_value != expected_value or type(signed_value) is not type(expected_value):
             rule, fix = _RULES.get(field, ("signed-edited", _EDITED))
-            signed_value, expected_value = (
-                shortened(repr(signed_claims.get(field)), 60),
-                shortened(repr(expected_claims[field]), 60),
-            )
-            text = f"the {field} that was signed is {signed_value}, and here it is {expected_value}"
+            text = f"the {field} that was signed is {_quoted(signed_value)}, and here it is {_quoted(expected_value)}"
             return NotAllowed(text, rule=rule, fix=fix)
+    # The counter and the expiry have their own checks.
     unknown_fields = sorted(signed_claims.keys() - expected_claims.keys() - {"counter", "expires"})
     if unknown_fields:
-        return NotAllowed(
-            f"a signed text has no field {shortened(repr(unknown_fields[0]), 60)}", rule="signed-edited", fix=_EDITED
-        )
+        return NotAllowed(f"a signed text has no field {_quoted(unknown_fields[0])}", rule="signed-edited", fix=_EDITED)
     return None
+
+
+def _quoted(value: object) -> str:
+    return shortened(repr(value), 60)
 
 
 def _replayed(state: RunState, who: str, proof: Proof) -> Refused | None:
@@ -221,7 +225,7 @@ def expired(proof: Proof, now: float) -> Refused | None:
     return NotAllowed(text, rule="signature-expired", fix="sign again; compare the clocks of the two hosts")
 
 
-def sent(proposal: Proposal, rebased: Changeset) -> Changeset | None:
+def signed_original(proposal: Proposal, rebased: Changeset) -> Changeset | None:
     """The signed change, if it differs from the one that is voted on."""
     return None if proposal.proof is None or rebased.digest == proposal.changeset.digest else proposal.changeset
 

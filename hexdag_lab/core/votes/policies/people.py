@@ -156,30 +156,32 @@ def why_person(electorate: Electorate) -> str:
 
 
 def opinion_of(policy: Policy, ballots: Ballots, electorate: Electorate, now: float) -> Opinion:
-    """Return the policy's opinion on the ballots, after the rules that hold under every policy.
-
-    An agent needs a person to add code as text, or to wake a run that rests, since it could otherwise keep the run
-    going for ever. A request for changes never rejects the proposal of a study.
-    """
+    """Return the policy's opinion on the ballots, amended by the rules that hold under every policy."""
+    # Some proposals also need a person's yes, such as an agent's risky nodes. `why_person` lists them all.
     if _needs_person(electorate) and not isinstance(policy, PersonForRisk):
         policy = PersonForRisk(policy)
-    if _can_wait(electorate):  # a study's finding, a file's fix, and a queue's change or budget have no deadline
+    # Some votes have no deadline, such as those on a study's finding or a queue's change. Their clock stands still.
+    if _can_wait(electorate):
         now = electorate.opened_at
-    # The lab or an agent asks for more budget. If no rule applies, people decide, or the budget would raise itself.
+
+    # The lab or an agent asks for more budget (`needs_yes`). It would get that unopposed if no rule applies (NONE).
     if electorate.needs_yes and policy.evaluate(ballots, electorate, electorate.opened_at).verdict is Verdict.NONE:
         return _opinion_of_people(policy, ballots, electorate, now)
     # Models pay for their votes from the budget, so if none of them can vote on more money, the owner decides.
     if electorate.raises_cost:
         return _opinion_on_money(policy, ballots, electorate, now)
+
     opinion = policy.evaluate(ballots, electorate, now)
-    # If the no on a queue's change comes only from agents that abstain or are absent, the owner decides instead.
-    if opinion.verdict is Verdict.NO and _is_left_to_owner(policy, ballots, electorate, now):
-        return PersonForRisk(OwnerDecides()).evaluate(ballots, electorate, now)
-    # `measured` says that the proposal comes from a study.
-    if opinion.verdict is not Verdict.NO or not electorate.measured:
+    if opinion.verdict is not Verdict.NO:
         return opinion
-    without_requests = {name: ballot for name, ballot in ballots.items() if ballot.choice is not Choice.REQUEST_CHANGES}
-    return policy.evaluate(without_requests, electorate, now)
+    # Two kinds of no are not final. One is a no on a queue's change, only because agents abstain or are absent.
+    if _is_left_to_owner(policy, ballots, electorate, now):
+        return PersonForRisk(OwnerDecides()).evaluate(ballots, electorate, now)
+    # The other is a request for changes to a study's proposal (`measured`), which stays open for the study's answer.
+    if electorate.measured:
+        others = {name: ballot for name, ballot in ballots.items() if ballot.choice is not Choice.REQUEST_CHANGES}
+        return policy.evaluate(others, electorate, now)
+    return opinion
 
 
 def _is_left_to_owner(policy: Policy, ballots: Ballots, electorate: Electorate, now: float) -> bool:
