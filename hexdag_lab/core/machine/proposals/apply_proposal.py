@@ -58,12 +58,12 @@ def _nodes_to_await(state: RunState, proposal: Proposal) -> tuple[str, ...]:
         return ()
     if proposal.apply_from == "wave":
         wave = current_wave(state)
-        return _unfinished(state, sorted(name for name in state.nodes if state.dag.level(name) == wave))
+        return _unfinished_nodes(state, sorted(name for name in state.nodes if state.dag.level(name) == wave))
     _, _, node = proposal.apply_from.partition(":")  # "after:NODE"
-    return _unfinished(state, [node])
+    return _unfinished_nodes(state, [node])
 
 
-def _unfinished(state: RunState, names: Iterable[str]) -> tuple[str, ...]:
+def _unfinished_nodes(state: RunState, names: Iterable[str]) -> tuple[str, ...]:
     """Return the named nodes that are still in the graph, and have not ended."""
     return tuple(name for name in names if name in state.nodes and state.nodes[name].state not in SETTLED)
 
@@ -107,7 +107,7 @@ def still_awaited_nodes(state: RunState, proposal: Proposal) -> tuple[str, ...]:
     if proposal.call is not None and may_be_outdated(state, proposal.id):
         return (proposal.call.node,)
     # A node that waits for this very proposal does not count, or the two would wait for each other for ever.
-    unfinished_nodes = _unfinished(state, proposal.waits)
+    unfinished_nodes = _unfinished_nodes(state, proposal.waits)
     return tuple(name for name in unfinished_nodes if not _waits_for_proposal(state, proposal.id, name))
 
 
@@ -119,7 +119,7 @@ def _waits_for_proposal(state: RunState, id_: str, node: str) -> bool:
 
 
 def voters(proposal: Proposal) -> str:
-    """The agent or rule that decided it."""
+    """Return the names of all who have voted on a proposal, or "the policy" if nobody has."""
     return ", ".join(ballot.voter for ballot in proposal.ballots if ballot.present) or "the policy"
 
 
@@ -204,7 +204,7 @@ def apply_change(step: Step, id_: str, by: str) -> None:
         return None
     proposal = step.state.proposals[id_]
 
-    # `approved_change` is what the ballots cover. It includes a rebase that only drops parts which the run has already.
+    # `approved_change` is what the ballots cover. They still hold if the rebase only drops parts that the run has.
     approved_change = proposal.changeset
     if keeps_ballots(step.state, rebased, approved_change):
         approved_change = rebased

@@ -56,7 +56,7 @@ def version_committed(state: RunState, event: ev.VersionCommitted) -> RunState:
         cleanups=cleanups_after(state, change),
         ending=None,  # a run that was about to end goes on
     )
-    return _rescheduled(state, change, reopened_nodes)
+    return _update_scheduler(state, change, reopened_nodes)
 
 
 class _NodeRecords:
@@ -165,7 +165,7 @@ def _with_version(state: RunState, dag: Dag, event: ev.VersionCommitted) -> RunS
     return state._replace(dag=dag, inputs=inputs, versions=(*state.versions[:-1], previous_version, version))
 
 
-def _rescheduled(state: RunState, change: Changeset, reopened_nodes: set[str]) -> RunState:
+def _update_scheduler(state: RunState, change: Changeset, reopened_nodes: set[str]) -> RunState:
     """Return the state in which the scheduler's queue and counts fit the new graph."""
     dag = state.dag
     # A node's rank is the length of the longest chain below it. Nodes of a higher rank are submitted first.

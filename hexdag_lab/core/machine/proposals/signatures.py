@@ -196,16 +196,18 @@ def _mismatch(expected_claims: Claims, proof: Proof) -> Refused | None:
         # Types are compared too, because in Python 1 == True == 1.0.
         if signed_value != expected_value or type(signed_value) is not type(expected_value):
             rule, fix = _RULES.get(field, ("signed-edited", _EDITED))
-            text = f"the {field} that was signed is {_quoted(signed_value)}, and here it is {_quoted(expected_value)}"
+            signed_text, expected_text = _short_repr(signed_value), _short_repr(expected_value)
+            text = f"the {field} that was signed is {signed_text}, and here it is {expected_text}"
             return NotAllowed(text, rule=rule, fix=fix)
     # The counter and the expiry have their own checks.
     unknown_fields = sorted(signed_claims.keys() - expected_claims.keys() - {"counter", "expires"})
     if unknown_fields:
-        return NotAllowed(f"a signed text has no field {_quoted(unknown_fields[0])}", rule="signed-edited", fix=_EDITED)
+        text = f"a signed text has no field {_short_repr(unknown_fields[0])}"
+        return NotAllowed(text, rule="signed-edited", fix=_EDITED)
     return None
 
 
-def _quoted(value: object) -> str:
+def _short_repr(value: object) -> str:
     return shortened(repr(value), 60)
 
 
