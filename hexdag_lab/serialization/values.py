@@ -53,26 +53,30 @@ def compress(value: ValueRef) -> ValueRef:
 
 
 def written(value: Any, buffers: list[PickleBuffer] | None = None) -> tuple[str, bytes]:
-    """Return the name of the codec and the bytes of a value. Raises `SchemaError` if it cannot be written.
+    """Encode a value, and return the name of its codec and its bytes. Raises `SchemaError` if no codec can.
 
     If a list `buffers` is given, large buffers are appended to that list instead of being copied into the bytes.
     """
-    if value is None or (type(value) is int and value.bit_length() < 64):  # JSON's encoder is slow to start
-        return "json", b"null" if value is None else b"%d" % value
+    # Two shortcuts for common results, because JSON's encoder is slow to start.
+    if value is None:
+        return "json", b"null"
+    if type(value) is int and value.bit_length() < 64:
+        return "json", b"%d" % value
     codec = _codec_for(value)
-    if codec == "plain":
+    if codec == "json" and (data := _json_bytes(value)) is not None:
+        return "json", data
+    if codec == "plain":  # like JSON, but with an `hx.Score` in it
         from . import plain  # loads numpy, which is slow
 
-        with suppress(plain.NotPlain):  # a user's subclass of `Score`
-            return codec, plain.dumps(value)
-    data = _json_bytes(value) if codec == "json" else None
-    return ("pickle", pickled(value, buffers)) if data is None else ("json", data)
+        with suppress(plain.NotPlain):  # a user's subclass of `Score` has to be pickled
+            return "plain", plain.dumps(value)
+    return "pickle", pickled(value, buffers)
 
 
 def loaded(codec: str, data: bytes, buffers: Iterable[Any] = (), *, writable: bool = True) -> Any:
-    """Return the value that `written` has encoded. Raises `SchemaError` if this process cannot read the value.
+    """Decode the bytes from `written`, and return the value. Raises `SchemaError` if this process cannot read them.
 
-    `pickler.loads` explains `buffers` and `writable`.
+    `buffers` are those that `written` has set aside. Without `writable`, arrays that were read-only stay so.
     """
     if codec == "plain":
         from . import plain  # loads numpy, which is slow
@@ -83,11 +87,11 @@ def loaded(codec: str, data: bytes, buffers: Iterable[Any] = (), *, writable: bo
             return from_json(data)
         if codec == "json+zlib":
             return from_json(zlib.decompressobj().decompress(data, MAX_COMPRESSED))
-        with figures_closed(data):
+        with figures_closed(data):  # unpickling a Matplotlib figure opens it, and Jupyter would draw it
             return loads(data, buffers, writable=writable)
     except (Exception, SystemExit) as error:  # unpickling runs any class's own code
-        is_lost = isinstance(error, ImportError | AttributeError)
-        fix = describe_lost_class(data) if is_lost else ""
+        may_lack_class = isinstance(error, ImportError | AttributeError)
+        fix = describe_lost_class(data) if may_lack_class else ""
         fix = fix or "give new fields of its class a default, or install its packages in the version that wrote it"
         raise SchemaError(f"cannot read a stored value ({type(error).__name__}: {error}); {fix}") from error
 

@@ -34,7 +34,9 @@ def validated_input(loaded: LoadedCode, task: Task, arguments: dict[str, Any]) -
         return {name: as_model(model, value, f"{task.node}: the input {name!r}")}
     instance = as_model(model, arguments, f"{task.node}: its input")
     # A field that was not given is passed too, with its default, if the function has such a parameter.
-    field_names = [name for name in type(instance).model_fields if name in arguments or _takes(loaded, name)]
+    field_names = [
+        name for name in type(instance).model_fields if name in arguments or _has_named_parameter(loaded, name)
+    ]
     return {**arguments, **{name: getattr(instance, name) for name in field_names}}
 
 
@@ -138,14 +140,16 @@ def _fault(fault: Mapping[str, Any]) -> str:
 def with_positional(
     fn: Callable[..., Any], names: Sequence[str], arguments: Mapping[str, Any]
 ) -> tuple[list[Any], dict[str, Any]]:
-    """Split arguments into positional and named ones. `names` are the positional-only parameters, in order."""
+    """Split arguments into positional and named ones. `names` are the positional-only parameters, in order.
+
+    A position cannot be skipped, so a gap gets its default: `f(a=1, b=2, /)` with `{"b": 5}` gives `[1, 5], {}`.
+    """
     keywords = dict(arguments)
     given_names = [name for name in names if name in keywords]
     if not given_names:
         return [], keywords
-    positional = []
-    for name in names[: names.index(given_names[-1]) + 1]:  # missing ones before the last given one need their defaults
-        positional.append(keywords.pop(name) if name in keywords else _default(fn, name))
+    count = names.index(given_names[-1]) + 1
+    positional = [keywords.pop(name) if name in keywords else _default(fn, name) for name in names[:count]]
     return positional, keywords
 
 
@@ -162,6 +166,6 @@ def _is_parameter(loaded: LoadedCode, name: str) -> bool:
     return found is None or found.kind is not inspect.Parameter.VAR_KEYWORD
 
 
-def _takes(loaded: LoadedCode, name: str) -> bool:
+def _has_named_parameter(loaded: LoadedCode, name: str) -> bool:
     found = loaded.parameters.get(name)
     return found is not None and found.kind not in (inspect.Parameter.VAR_KEYWORD, inspect.Parameter.VAR_POSITIONAL)

@@ -2,6 +2,10 @@
 
 An exception would make the pool fail all tasks that depend on this one. So an error is sent in a report, and the
 outcome is empty. If an upstream has no value, the attempt ends at once without a report: the controller cancels it.
+
+A `Task` describes the attempt. Its `fence` rises with each submission of the node, so the lab can tell old reports.
+`task.each` is set for a map. A *chained* attempt was submitted before its upstreams ended, and gets their outcomes from
+the pool. A *poll* is an attempt of a queue's source node, whose value has the queue's cases.
 """
 
 from __future__ import annotations
@@ -24,6 +28,7 @@ from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.queues.listing import INT_LISTING, LISTING, listing_of
 from hexdag_lab.core.runs.attempt import Input, Task
 from hexdag_lab.core.runs.cases import NewCase
+from hexdag_lab.core.runs.files import Files
 from hexdag_lab.core.runs.run import Bookmark
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.pickling.pickler import Classes, made_of
@@ -60,7 +65,7 @@ from .process.awaiting import Awaiting
 from .process.import_clock import ImportClock, clock
 from .process.shared_loop import off_the_loop
 from .process.slots import SlotClaim, function_of
-from .process.stdout_capture import Output, printing
+from .process.stdout_capture import Output, Printed, printing
 from .process.timeout import RunningCall, call_with_timeout
 from .reporter.attempt_calls import AttemptCalls
 from .safepoint import AttemptMoved, SafePoints, driven
@@ -84,7 +89,7 @@ class AttemptOutcome(NamedTuple):
 
     def result_of(self, node: str) -> Any:
         """A copy of the value. Raises a `SchemaError` that names the node if the value cannot be read."""
-        return _named_errors(f"the result of {node}", self.read)
+        return _read_with_label(f"the result of {node}", self.read)
 
 
 NOTHING = AttemptOutcome(False)
@@ -95,7 +100,7 @@ def execute(
 ) -> AttemptOutcome:
     """Run one attempt, report on it through `send`, and return its outcome for the attempts chained below it.
 
-    `upstream` has the outcomes of the inputs that were made in the pool. If one has no value, the node is not called.
+    `upstream` has the outcomes of the upstream attempts in this pool. If one has no value, the node is not called.
     """
     if missing_upstreams := {name for name, outcome in upstream.items() if not outcome.ok}:
         _report_lost_inputs(task, missing_upstreams, send)
@@ -104,147 +109,198 @@ def execute(
         send(ms.Started(time.time(), task.node, task.fence, services.worker))
         send(ms.Skipped(time.time(), task.node, task.fence, 0.0, "it has effects=True, and this is a dry run"))
         return NOTHING
-    with guarding(task):
+    with guarding(task):  # in a dry run, this installs the guards against side effects
         return _run_attempt(task, code, upstream, send, services)
 
 
 def _run_attempt(
     task: Task, code: bytes, upstream: Mapping[str, AttemptOutcome], send: SendMessage, services: WorkerServices
 ) -> AttemptOutcome:
-    """Report the start, load the code and the inputs, call the node, and report how the node has ended.
-
-    Time spent on imports or on waiting for people does not count as the node's duration.
-    """
-    cell = Cell(task, send) if task.in_notebook else NoCell()
+    """Report the attempt's start, run it, and turn any error into a report."""
+    cell = Cell(task, send) if task.in_notebook else NoCell()  # records the output to show at the node's cell
     if services.threads is not None:
-        services.threads.find_libraries()  # not the node's work
+        services.threads.find_libraries()  # before the stopwatch starts, because this is not the node's work
     send(ms.Started(time.time(), task.node, task.fence, services.worker))
-    start_time, imports = (
-        time.perf_counter(),
-        ImportClock(services.threads.apply_to_new if services.threads else lambda: None),
-    )
-
-    def seconds() -> float:
-        return max(0.0, time.perf_counter() - start_time - imports.seconds())
-
-    def tell(output: Output) -> None:
-        text, stream, left_out, passing = output
-        send(Note(time.time(), task.node, task.fence, text, None, task.attempt, stream, left_out, passing))
-
+    stopwatch = _Stopwatch(services)
     try:
-        # Model calls count as private until the code is loaded, since only the code tells if it has `preview=False`.
-        calls = None if services.answers is None else calls_of(task, send, services, is_private=True)
-        # A safe point is a checkpoint or a `yield`, at which the lab may move the attempt to another worker.
-        safe_points = SafePoints(task, services.worker, send, services.answers)
-        try:
-            with recording_loading(calls, services):
-                loaded = load_code(task, code, send, services)
-            start_time = time.perf_counter()  # the imports of a new worker are not the node's work
-            is_sampled = task.sample and loaded.sample is not None
-            with printing(tell, cell.copy) as printed, cell.recording(printed):
-                with (
-                    imports,
-                    Watch(task, send, own_process=services.threads is not None) as watch,
-                    recording_loading(calls, services),
-                ):
-                    loaded, params, classes = prepare_code(loaded, task, services)
-                with imports, made_of(classes):
-                    arguments = read_arguments(task, params, upstream, services)
-                    saved_state = _restored(task, services)
-                    earlier_items = {} if task.each is None else map_attempt.earlier_outcomes(task.each, services.fetch)
-                metrics = _earlier_metrics(task, services)
-                if is_sampled:
-                    arguments = sample_of(loaded, task, arguments)
-                if loaded.has_safe_points:
-                    safe_points.reach(None)
-
-                @off_the_loop()
-                def save(state: Any, bookmark: Bookmark | None) -> None:
-                    printed.flush()
-                    if state is UNCHANGED:
-                        safe_points.reach(None, bookmark)
-                    else:
-                        safe_points.reach(_saved(state, services), _with_metrics(bookmark, metrics, services))
-
-                # Call the node: once, or for each item of a map.
-                agent_function = loaded.fn.fn if isinstance(loaded.fn, Given) else None
-                scope = _node_scope(task, send, services, loaded, classes, upstream, calls)
-                ctx = RunContext(
-                    task,
-                    services.worker,
-                    arguments,
-                    saved_state,
-                    printed.before(send),
-                    partial(services.dag, task),
-                    save,
-                    scope,
-                    asked=agent_function,
-                    returns=loaded.out_model,
-                    metrics=metrics,
-                )
-                with imports, watch, recording_steps(scope, services):
-                    if task.each is None:
-                        with _explaining_stand_ins(scope, arguments):
-                            value = _called_without_listeners(loaded, task, arguments, ctx, services, watch)
-                    else:
-                        value = _mapped(loaded, arguments, earlier_items, ctx, safe_points, services, watch, send)
-                duration = max(0.0, seconds() - scope.waited())
-                # Collect what the report needs. A poll of a queue's source reports cases instead of its value.
-                files = watch.files()
-                cases: tuple[tuple[NewCase, ...], ...] = ()
-                preview = loaded.preview
-                listing = None
-                if task.is_poll:
-                    cases = case_offers.polled_cases(value, services.keep, task.group, flagged=task.flagged)
-                    listing = _empty_listing(value, _store_copy(value, scope, services, send))
-                    value = None  # as an ordinary result, it would stay on disk for every poll
-                    preview = None if preview is None else False
-                result = _original(value, services)
-                showing = Showing(cell, services.keep)
-                showing.begin(value, result, preview, ctx.metrics)
-        except (Skip, WouldListen) as skip:
-            send(ms.Skipped(time.time(), task.node, task.fence, seconds(), str(skip)))
-            return NOTHING
-        except AttemptSuspended as suspend:
-            suspension_report = ms.Suspended(
-                time.time(), task.node, task.fence, seconds(), suspend.proposal, safe_points.saved
-            )
-            send(
-                replace(
-                    suspension_report,
-                    asks=suspend.asks,
-                    lacks_money=suspend.lacks_money,
-                    step=suspend.step,
-                    gave_up=suspend.gave_up,
-                )
-            )
-            return NOTHING
-        # `apart` copies the result's buffers if anything else still refers to them. So drop the references here, also
-        # those to the inputs, because a node may return one of its inputs.
-        del value, params, arguments, earlier_items, ctx
-        success_report = partial(
-            ms.Succeeded,
-            seconds=duration,
-            preview=showing.preview,
-            sampled=is_sampled,
-            files=files,
-            output=showing.output(),
-            used_dry_run=scope.attempt.has_used_dry_run,
-            cases=cases,
-        )
-        outcome = _report_success(task, result.apart(), success_report, send, services, listing=listing)
-        showing.follow(task.node, send)
-        return outcome
+        return _Attempt(task, upstream, send, services, cell, stopwatch).run(code)
     except BaseException as error:  # the user's code may raise anything
         if _is_withdrawn(error, services):
             send(ms.Lost(time.time(), task.node, task.fence, "it was withdrawn"))
-            return NOTHING
-        # the node runs on another worker now, so reports of this attempt do not count
-        if isinstance(error, AttemptMoved):
-            return NOTHING
-        failure = replace(failure_of(error), output=cell.kept(services.keep))
-        send(ms.Failed(time.time(), task.node, task.fence, seconds(), failure, services.worker))
+        elif not isinstance(error, AttemptMoved):  # a moved node runs on another worker now, which reports its end
+            failure = replace(failure_of(error), output=cell.kept(services.keep))
+            send(ms.Failed(time.time(), task.node, task.fence, stopwatch.seconds(), failure, services.worker))
         return NOTHING
+
+
+class _Stopwatch:
+    """Measures a node's work. Imports of libraries do not count, if they happen inside `with stopwatch.imports`."""
+
+    def __init__(self, services: WorkerServices) -> None:
+        self.restart()
+        # A newly imported library, such as OpenMP, gets the worker's limit of threads too.
+        self.imports = ImportClock(services.threads.apply_to_new if services.threads else lambda: None)
+
+    def restart(self) -> None:
+        self._start_time = time.perf_counter()
+
+    def seconds(self) -> float:
+        return max(0.0, time.perf_counter() - self._start_time - self.imports.seconds())
+
+
+class _Success(NamedTuple):
+    """What remains of a successful call of a node, for its report. It has no reference to the node's inputs."""
+
+    result: Original | UncopiedValue
+    showing: Showing  #: makes the result's preview
+    steps: AttemptSteps
+    seconds: float
+    is_sampled: bool
+    files: Files | None  #: those that the node has read
+    poll: _Poll
+
+
+class _Poll(NamedTuple):
+    """What a poll reports in place of its value. Other attempts report the defaults."""
+
+    cases: tuple[tuple[NewCase, ...], ...] = ()
+    listing: ValueRef | None = None
+
+
+class _Attempt:
+    """An attempt that has reported its start. Hand out no method of it, which would keep its inputs in memory."""
+
+    def __init__(
+        self, task: Task, upstream: Mapping[str, AttemptOutcome], send: SendMessage, services: WorkerServices,
+        cell: Cell | NoCell, stopwatch: _Stopwatch,
+    ) -> None:  # fmt: skip
+        self._task, self._upstream, self._send, self._services = task, upstream, send, services
+        self._cell, self._stopwatch = cell, stopwatch
+        # Model calls count as private until the code is loaded, since only the code tells if it has `preview=False`.
+        self._calls = None if services.answers is None else calls_of(task, send, services, is_private=True)
+        # A safe point is a checkpoint or a `yield`, at which the lab may move the attempt to another worker.
+        self._safe_points = SafePoints(task, services.worker, send, services.answers)
+
+    def run(self, code: bytes) -> AttemptOutcome:
+        """Call the node, and report that it has succeeded, was skipped or is suspended. Errors are raised."""
+        task, send = self._task, self._send
+        try:
+            success = self._load_and_call(code)
+        except (Skip, WouldListen) as skip:  # `WouldListen`: it would wait for a message where none can come
+            send(ms.Skipped(time.time(), task.node, task.fence, self._stopwatch.seconds(), str(skip)))
+            return NOTHING
+        except AttemptSuspended as suspension:
+            self._report_suspension(suspension)
+            return NOTHING
+        return self._report_success(success)
+
+    def _load_and_call(self, code: bytes) -> _Success:
+        """Load the node's code and inputs, call the node, and start the preview of its result."""
+        task, send, services, cell = self._task, self._send, self._services, self._cell
+        imports = self._stopwatch.imports
+        with recording_loading(self._calls, services):
+            loaded = load_code(task, code, send, services)
+        self._stopwatch.restart()  # the imports of a new worker are not the node's work
+        is_sampled = task.sample and loaded.sample is not None  # a trial may run on a sample of the inputs
+        with printing(partial(_send_output, task, send), cell.copy) as printed, cell.recording(printed):
+            # Code that came as text runs here already, so its files and model calls are recorded too.
+            with (
+                imports,
+                Watch(task, send, own_process=services.threads is not None) as file_watch,
+                recording_loading(self._calls, services),
+            ):
+                loaded, params, classes = prepare_code(loaded, task, services)
+            with imports, made_of(classes):  # objects in the inputs become instances of the node's own classes
+                arguments = read_arguments(task, params, self._upstream, services)
+                checkpoint = _read_checkpoint(task, services)
+                earlier_items = {} if task.each is None else map_attempt.earlier_outcomes(task.each, services.fetch)
+            metrics = _earlier_metrics(task, services)
+            if is_sampled:
+                arguments = sample_of(loaded, task, arguments)
+            if loaded.has_safe_points:
+                self._safe_points.reach(None)  # the start is the first safe point
+
+            scope = _node_scope(task, send, services, loaded, classes, self._upstream, self._calls)
+            ctx = self._node_context(loaded, arguments, checkpoint, metrics, scope, printed)
+            with imports, file_watch, recording_steps(scope, services):
+                if task.each is None:
+                    with _explaining_stand_ins(scope, arguments):
+                        value = _call_without_listeners(loaded, task, arguments, ctx, services, file_watch)
+                else:
+                    value = _call_map(
+                        loaded, arguments, earlier_items, ctx, self._safe_points, services, file_watch, send
+                    )
+            seconds = max(0.0, self._stopwatch.seconds() - scope.waited())  # to wait for a person is no work
+            files = file_watch.files()
+
+            poll, preview = _Poll(), loaded.preview
+            if task.is_poll:
+                poll = _read_poll(value, scope, services, send)
+                value = None  # as an ordinary result, it would stay on disk for every poll
+                preview = None if preview is None else False  # a preview function would only get that None
+            result = _hold_result(value, services)
+            showing = Showing(cell, services.keep)
+            showing.begin(value, result, preview, ctx.metrics)
+        # Drop the value, and the inputs, one of which the node may have returned: `_report_success` says why. To return
+        # is not enough, because a traceback that the node has kept would keep this frame.
+        del value, params, arguments, earlier_items, ctx
+        return _Success(result, showing, scope.attempt, seconds, is_sampled, files, poll)
+
+    def _node_context(
+        self, loaded: LoadedCode, arguments: dict[str, Any], checkpoint: Any, metrics: Metrics, scope: StepScope,
+        printed: Printed,
+    ) -> RunContext:  # fmt: skip
+        """Build the object that `hx.context()` returns inside the node."""
+        task, services, safe_points = self._task, self._services, self._safe_points
+
+        @off_the_loop()
+        def save(state: Any, bookmark: Bookmark | None) -> None:
+            printed.flush()
+            if state is UNCHANGED:
+                safe_points.reach(None, bookmark)
+            else:
+                safe_points.reach(_store_checkpoint(state, services), _with_metrics(bookmark, metrics, services))
+
+        # If an agent runs the node, the node's own function describes the agent's task.
+        own_function = loaded.fn.fn if isinstance(loaded.fn, Given) else None
+        send_in_order = printed.before(self._send)  # a message must not overtake what the node has printed
+        read_dag = partial(services.dag, task)
+        return RunContext(
+            task, services.worker, arguments, checkpoint, send_in_order, read_dag, save, scope,
+            asked=own_function, returns=loaded.out_model, metrics=metrics,
+        )  # fmt: skip
+
+    def _report_suspension(self, suspension: AttemptSuspended) -> None:
+        task, seconds = self._task, self._stopwatch.seconds()
+        report = ms.Suspended(
+            time.time(), task.node, task.fence, seconds, suspension.proposal, self._safe_points.saved,
+            asks=suspension.asks, lacks_money=suspension.lacks_money, step=suspension.step, gave_up=suspension.gave_up,
+        )  # fmt: skip
+        self._send(report)
+
+    def _report_success(self, success: _Success) -> AttemptOutcome:
+        """Report the result, and return it as the outcome. A slow preview follows in a report of its own."""
+        make_report = partial(
+            ms.Succeeded,
+            seconds=success.seconds,
+            preview=success.showing.preview,
+            sampled=success.is_sampled,
+            files=success.files,
+            output=success.showing.output(),
+            used_dry_run=success.steps.has_used_dry_run,
+            cases=success.poll.cases,
+        )
+        # `apart` copies the result's buffers if anything else still refers to them. So it is called only here, after
+        # `_load_and_call` has dropped the node's value and inputs.
+        result = success.result.apart()
+        _deliver_result(self._task, result, make_report, self._send, self._services, listing=success.poll.listing)
+        success.showing.follow(self._task.node, self._send)
+        return AttemptOutcome(True, result)
+
+
+def _send_output(task: Task, send: SendMessage, output: Output) -> None:
+    text, stream, left_out, passing = output
+    send(Note(time.time(), task.node, task.fence, text, None, task.attempt, stream, left_out, passing))
 
 
 def _report_lost_inputs(task: Task, missing: set[str], send: SendMessage) -> None:
@@ -265,20 +321,22 @@ def _is_withdrawn(error: BaseException, services: WorkerServices) -> bool:
 
 
 def load_code(task: Task, code: bytes, send: SendMessage, services: WorkerServices) -> LoadedCode:
-    """Return the loaded code of an attempt, after its `setup=` has run under the node's timeout.
+    """Return the loaded code of an attempt, after its `setup=` has run under the node's timeout."""
 
-    Globals that could not be pickled are built again from their statements, and the node's log lists those.
-    """
-
-    def supervise(setup: Callable[[], None]) -> None:
+    def run_setup(setup: Callable[[], None]) -> None:
+        # A map's timeout is that of one item.
         timed_task = task if task.each is None else task._replace(timeout=task.each.timeout)
-        with ImportClock(lambda: None):  # as for the node, imports do not count
+        with ImportClock(lambda: None):  # so that imports do not count towards the timeout
             call_in_time(timed_task, lambda _: setup(), services)
 
+    # Loading runs the statements again that made globals which cannot be pickled. Say so in the node's log.
     traits = traits_of(code)
     for statement in () if traits is None else traits.rebuilt:
         send(Note(time.time(), task.node, task.fence, f"built again on the worker: {statement}", attempt=task.attempt))
-    return with_own_agents(load(code, task.code.partition(".")[0], supervise), code, task, send)
+    digest = task.code.partition(".")[0]  # `task.code` is "DIGEST.SIGNATURE"
+    loaded = load(code, digest, run_setup)
+    # If a map uses a global agent, its items must not share that agent's conversation.
+    return with_own_agents(loaded, code, task, send)
 
 
 def prepare_code(
@@ -286,19 +344,21 @@ def prepare_code(
 ) -> tuple[LoadedCode, dict[str, Any], Classes]:
     """Return the code to call, a copy of its parameters, and the classes with which its inputs are to be read.
 
-    A node that came as source text is defined first, because its function and classes do not exist before.
+    Most code is a pickle, and ready to call. Code that was proposed as text has that text among its parameters. The
+    text is executed here, to define the function and its classes.
     """
+    pickled_classes = loaded.brought
     source_text = loaded.fn
     if not isinstance(source_text, SourceText):
-        return loaded, loaded.values(task.params), loaded.brought
+        return loaded, loaded.values(task.params), pickled_classes
     if task.failure is None:
         source, digest = task.params[SOURCE], task.params[DIGEST]
-        fn, classes = call_in_time(task, lambda _: source_text.defined(source, digest, loaded.brought), services)
+        fn, classes = call_in_time(task, lambda _: source_text.defined(source, digest, pickled_classes), services)
         loaded = loaded._replace(fn=fn, parameters=parameters_of(fn))
-    else:  # this attempt only calls `on_error`. The text is not run, because it may be what has failed
-        classes = {**source_text.stored_classes(), **loaded.brought}
-    params = {name: value for name, value in task.params.items() if name not in TEXT_PARAMS}
-    return loaded, loaded.values(params, classes), classes
+    else:  # this attempt only calls `on_error`. The text is not executed, because it may be what has failed
+        classes = {**source_text.stored_classes(), **pickled_classes}
+    own_params = {name: value for name, value in task.params.items() if name not in TEXT_PARAMS}
+    return loaded, loaded.values(own_params, classes), classes
 
 
 def read_arguments(
@@ -306,7 +366,7 @@ def read_arguments(
 ) -> dict[str, Any]:
     """Return the node's arguments by name: its parameters, and a private copy of each input.
 
-    The results that a node collects from many upstreams become one dict, sorted by upstream.
+    The results that a node collects from many upstreams become one dict, sorted by the upstreams' names.
     """
     arguments = dict(params)
     collected: dict[str, Any] = {}
@@ -314,7 +374,7 @@ def read_arguments(
         if node_input.param is None:  # this edge only sets the order
             continue
         value = _input_value(node_input, upstream, services)
-        if node_input.param == MANY:
+        if node_input.param == MANY:  # it goes to the collector: the parameter that takes many upstreams' results
             collected[node_input.up] = value
         else:
             arguments[node_input.param] = value
@@ -325,16 +385,16 @@ def read_arguments(
 
 def _input_value(node_input: Input, upstream: Mapping[str, AttemptOutcome], services: WorkerServices) -> Any:
     """Return an input's value: from the upstream's outcome in the pool, or else from where it is stored."""
-    label = f"the result of {node_input.up}" if node_input.up else f"the input {node_input.param!r}"
-    if node_input.up in upstream:
-        return _named_errors(label, upstream[node_input.up].read)
-    if node_input.kept is None:
+    upstream_node, stored_ref = node_input.up, node_input.kept  # an input of the whole run has no upstream node
+    label = f"the result of {upstream_node}" if upstream_node else f"the input {node_input.param!r}"
+    if upstream_node in upstream:
+        return _read_with_label(label, upstream[upstream_node].read)
+    if stored_ref is None:
         raise SchemaError(f"{label} is missing in the data of this attempt; retry the node")
-    ref = node_input.kept
-    return _named_errors(label, lambda: _read(ref, services))
+    return _read_with_label(label, lambda: _read(stored_ref, services))
 
 
-def _named_errors(what: str, reading: Callable[[], Any]) -> Any:
+def _read_with_label(what: str, reading: Callable[[], Any]) -> Any:
     """Read a value. Errors name the value."""
     try:
         return reading()
@@ -344,18 +404,19 @@ def _named_errors(what: str, reading: Callable[[], Any]) -> Any:
 
 def _read(ref: ValueRef, services: WorkerServices) -> Any:
     """Return a private copy of a stored value. The worker caches recent values, so as not to fetch them again."""
-    if services.recent is None or ref.inline is not None:
+    if services.recent is None or ref.inline is not None:  # there is no cache, or the bytes are in `ref` itself
         return stored.read(ref, services.fetch)
     if (cached := services.recent.get(ref)) is not None:
         return cached.copy()
     original = stored.fetched(ref, services.fetch)
-    # The node may change its input, so it gets a copy if the cache has kept the original.
-    return original.copy() if services.recent.add(ref, original) else original.itself()
+    is_cached = services.recent.add(ref, original)
+    # The node may change its input, so it must not get the object that the cache has kept.
+    return original.copy() if is_cached else original.itself()
 
 
-def _restored(task: Task, services: WorkerServices) -> Any:
+def _read_checkpoint(task: Task, services: WorkerServices) -> Any:
     saved = task.saved
-    return saved and _named_errors("the state of checkpoint()", lambda: stored.read(saved, services.fetch))
+    return saved and _read_with_label("the state of checkpoint()", lambda: stored.read(saved, services.fetch))
 
 
 def _earlier_metrics(task: Task, services: WorkerServices) -> Metrics:
@@ -396,25 +457,30 @@ def _node_scope(
     upstream: Mapping[str, AttemptOutcome],
     calls: AttemptCalls | None,
 ) -> StepScope:
-    """Builds the scope in which the node's own model calls, tool calls and questions are recorded."""
+    """Build the scope that records the node's steps: its model calls, tool calls and questions.
+
+    `calls` reports model calls to the lab. It is None in a sandbox, where `services.broker` takes those calls.
+    """
 
     def log(text: str) -> None:
         send(Note(time.time(), task.node, task.fence, text, attempt=task.attempt))
 
-    # With `preview=False`, the node's calls must not be shown either.
+    # `preview=False` hides a node's result, so its calls must not be shown either.
     is_private = loaded.preview is False
     if calls is not None:
         calls.is_private = is_private
-    read_ids = partial(_input_ids, task, loaded, classes, upstream, services)
-    attempt = AttemptSteps(task, calls, services.withdrawal, classes, read_ids, log, is_private, task.is_exclusive)
-    if task.confined is None:
-        attempt.notify = send
-    # In a sandbox there is no `calls`, and the broker takes the calls of models.
-    return StepScope(attempt, services.broker if calls is None else calls.scope)
+    read_input_ids = partial(_input_ids, task, loaded, classes, upstream, services)  # only a tool call needs them
+    steps = AttemptSteps(task, calls, services.withdrawal, classes, read_input_ids, log, is_private, task.is_exclusive)
+    is_study_code = task.confined is not None
+    if not is_study_code:
+        steps.notify = send  # lets the steps send warnings to the user
+    model_recorder = services.broker if calls is None else calls.scope
+    return StepScope(steps, model_recorder)
 
 
 @contextmanager
 def _explaining_stand_ins(scope: StepScope, arguments: dict[str, Any]) -> Iterator[None]:
+    """In a dry run, explain a failure that may come from a stand-in for the result of an action that did not run."""
     try:
         yield
     except Exception as error:
@@ -423,9 +489,10 @@ def _explaining_stand_ins(scope: StepScope, arguments: dict[str, Any]) -> Iterat
         raise ExplainedFailure(scope.stand_ins.explain(failure_of(error), arguments)) from None
 
 
-def _called_without_listeners(
+def _call_without_listeners(
     loaded: LoadedCode, task: Task, arguments: dict[str, Any], ctx: RunContext, services: WorkerServices, watch: Watch
 ) -> Any:
+    """Call the node. Where no message can come, as in a dry run, leave out the input items that would wait for one."""
     if not task.gets_no_messages:
         return _call_node(loaded, task, arguments, ctx, services, watch)
     inputs = listening_items.PlainInputs(arguments)
@@ -436,11 +503,10 @@ def _call_node(
     loaded: LoadedCode, task: Task, arguments: dict[str, Any], ctx: RunContext, services: WorkerServices, watch: Watch
 ) -> Any:
     """Calls the node's function, with its `when=`, timeout and validation; or its `on_error`, after a failure."""
-    if task.failure is not None:
-        return _rescued(loaded, task, arguments, ctx, services)
-    # Note the files that the call mentions, and let the processes that the node starts find its helper functions.
-    watch.expect(loaded.fn, arguments)
-    offer_helpers(loaded.fn)
+    if task.failure is not None:  # the node has failed for good, and this attempt is only for `on_error`
+        return _call_on_error(loaded, task, arguments, ctx, services)
+    watch.expect(loaded.fn, arguments)  # notes the files that the code and the arguments mention
+    offer_helpers(loaded.fn)  # lets the processes that the node starts find its helper functions
     arguments = validated_input(loaded, task, arguments)
     positional, keywords = with_positional(loaded.fn, task.positional, arguments)
 
@@ -450,10 +516,11 @@ def _call_node(
         # `driven` runs a generator to its end, and `running.result` awaits a coroutine.
         return running.result(driven(loaded.fn, loaded.fn(*positional, **keywords), ctx), of_node=True)
 
-    return validated_output(loaded, task, call_in_time(task, call, services, ctx.log))
+    value = call_in_time(task, call, services, ctx.log)
+    return validated_output(loaded, task, value)
 
 
-def _mapped(
+def _call_map(
     loaded: LoadedCode,
     arguments: dict[str, Any],
     earlier: Mapping[str, map_outcomes.ItemOutcome],
@@ -480,7 +547,7 @@ def _mapped(
     return call_in_time(ctx.task, call, services, ctx.log)
 
 
-def _rescued(
+def _call_on_error(
     loaded: LoadedCode, task: Task, arguments: dict[str, Any], ctx: RunContext, services: WorkerServices
 ) -> Any:
     """The result of `on_error`. The inputs are not validated, because they may be the reason of the failure."""
@@ -502,37 +569,50 @@ def call_in_time(
     services: WorkerServices,
     log: Callable[[str], None] = lambda _: None,
 ) -> Any:
-    """Runs `call` under the task's timeout, and so that it can be stopped if the attempt is withdrawn."""
-    # With a timeout, the call runs on another thread, which needs this thread's context variables.
-    run, imports = copy_context().run, clock.get()
-    running = RunningCall(Awaiting(services.seat or SlotClaim(function_of(task)), task.label or task.node, log))
+    """Return what `call` returns. The call is stopped at the task's timeout, or if the lab withdraws the attempt.
+
+    Time spent on imports or on waiting for people does not count towards the timeout.
+    """
+    context = copy_context()  # with a timeout, the call runs on another thread, which needs these context variables
+    import_clock = clock.get()
+    slot_claim = services.seat or SlotClaim(function_of(task))  # there is no `seat` outside of a pool
+    running = RunningCall(Awaiting(slot_claim, task.label or task.node, log))  # the handle that can stop the call
     if services.withdrawal is not None:
         services.withdrawal.watch(running)
-    # The timeout does not count imports and waits for people. `float()` is 0.0, for a call that has neither.
-    waited: Callable[[], float] = float
-    if (scope := current_scope()) is not None:
-        scope.attempt.is_own_code, waited = running.is_here, scope.waited
+    step_scope = current_scope()  # None while the code is being loaded
+    if step_scope is not None:
+        # Steps need to know whether an exception that they raise would reach the node's function.
+        step_scope.attempt.is_own_code = running.is_here
 
-    def on_its_thread(running: RunningCall) -> Any:
+    def make_call(running: RunningCall) -> Any:
         if services.threads is not None:
             services.threads.apply()  # limits the threads of native libraries, such as OpenMP
-        return run(running.run, call)
+        return context.run(running.run, call)
 
     if task.timeout is None:
-        return on_its_thread(running)
-    importing = imports.seconds if imports else float
+        return make_call(running)
+    import_seconds = import_clock.seconds if import_clock else lambda: 0.0
+    wait_seconds = step_scope.waited if step_scope is not None else lambda: 0.0
     return call_with_timeout(
-        task.timeout, on_its_thread, services.stray, importing, helper=services.helper, running=running, waited=waited
-    )
+        task.timeout, make_call, services.stray, import_seconds,
+        helper=services.helper, running=running, waited=wait_seconds,
+    )  # fmt: skip
 
 
 # -- results
 
 
-def _original(value: Any, services: WorkerServices) -> Original | UncopiedValue:
+def _hold_result(value: Any, services: WorkerServices) -> Original | UncopiedValue:
     if inspect.isgenerator(value) or inspect.isasyncgen(value):
         raise SchemaError("the node returned a generator, which cannot be stored; return a list")
     return services.hold(value)
+
+
+def _read_poll(cases: Any, scope: StepScope, services: WorkerServices, send: SendMessage) -> _Poll:
+    """Turn what a queue's source has returned into the cases and the result for its report."""
+    task = scope.attempt.task
+    new_cases = case_offers.polled_cases(cases, services.keep, task.group, flagged=task.flagged)
+    return _Poll(new_cases, _empty_listing(cases, _store_copy(cases, scope, services, send)))
 
 
 def _empty_listing(cases: Mapping[Any, Any], copy: str) -> ValueRef:
@@ -556,47 +636,47 @@ def _store_copy(cases: Mapping[Any, Any], scope: StepScope, services: WorkerServ
     return name
 
 
-def _report_success(
+def _deliver_result(
     task: Task,
     value: Original | UncopiedValue,
-    success_report: Callable[..., ms.Succeeded],
+    make_report: Callable[..., ms.Succeeded],
     send: SendMessage,
     services: WorkerServices,
     *,
     listing: ValueRef | None,
-) -> AttemptOutcome:
-    """Report an attempt's success, and return its outcome.
+) -> None:
+    """Send the report of a success, with the result itself if it is small, and else with a reference to it.
 
-    A small result travels in the report. A large one is stored first if it must be durable. Otherwise it stays in the
-    pool, and is stored later, or never with `durable=False`.
+    The node's `durable=` says when a large result is stored: True before the report, False never, and None (the
+    default) in the background. Until then it is only in the pool's memory.
     """
 
     def report(result: ValueRef) -> None:
-        send(success_report(time.time(), task.node, task.fence, result=result, worker=services.worker))
+        send(make_report(time.time(), task.node, task.fence, result=result, worker=services.worker))
 
-    # A node with side effects must not run again if its worker dies, so save its result before reporting success.
-    is_stored_first = task.durable or (task.durable is None and task.effects and services.keep is not None)
-    if listing is not None:  # a poll of a queue's source reports its cases instead of its value
+    is_stored_by_default = task.durable is None and services.keep is not None
+    # A node with side effects must not run again if its worker dies, so its result cannot wait to be stored.
+    is_stored_first = task.durable or (is_stored_by_default and task.effects)
+    if listing is not None:  # a poll reports the list of its cases instead of its value
         report(listing)
     elif value.size <= values.INLINE:
         report(value.kept())
     elif is_stored_first:
-        report(_written(value, services))
+        report(_store_result(value, services))
     else:
         report(values.in_pool(value.size))
-        if task.durable is None and services.keep is not None:
+        if is_stored_by_default:
             services.later(lambda: _keep_later(task, value, send, services))
-    return AttemptOutcome(True, value)
 
 
 def _keep_later(task: Task, made: Original | UncopiedValue, send: SendMessage, services: WorkerServices) -> None:
     try:
-        send(ms.ResultKept(time.time(), task.node, task.fence, _written(made, services)))
+        send(ms.ResultKept(time.time(), task.node, task.fence, _store_result(made, services)))
     except Exception as error:  # the result stays in the pool, marked as not saved
         send(Note(time.time(), task.node, task.fence, f"could not save its result: {error}"))
 
 
-def _written(made: Original | UncopiedValue, services: WorkerServices) -> ValueRef:
+def _store_result(made: Original | UncopiedValue, services: WorkerServices) -> ValueRef:
     """Write a result to the blob store, and return a reference to it."""
     if services.keep is None:
         raise SchemaError(
@@ -618,7 +698,7 @@ def _with_metrics(bookmark: Bookmark | None, metrics: Metrics, services: WorkerS
     return replace(bookmark or Bookmark(), metrics=kept)
 
 
-def _saved(state: Any, services: WorkerServices) -> ValueRef:
+def _store_checkpoint(state: Any, services: WorkerServices) -> ValueRef:
     """The saved state of a node; a large one goes to the blob store."""
     saved = values.encode(state)
     return stored.as_blob(saved, services.keep) if saved.size > values.INLINE and services.keep is not None else saved

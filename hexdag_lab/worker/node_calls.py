@@ -1,4 +1,7 @@
-"""Connects an attempt's steps to its lab."""
+"""Connects an attempt's steps to its lab. A *step* is a call of a model or a tool, or a question, inside a node.
+
+The lab grants each step and records its result. A *slot* is one of a worker's places for running attempts.
+"""
 
 from __future__ import annotations
 
@@ -106,37 +109,38 @@ def calls_of(task: Task, send: SendMessage, services: WorkerServices, *, is_priv
         settings,
         services.wrap_link(functions),
         is_private=is_private,
-        # A route is an address and a model that the run has called, and that its experiments may then call too. A trial
-        # must not add routes, because nobody has approved its code yet.
+        # A study's experiments may only call the routes (address and model) that the run itself has called. So a trial
+        # of a proposal must not add routes: nobody has approved its code yet.
         notes_routes=task.kind.is_real,
         may_wait=task.is_in_run,
     )
-    # If money runs out, such a node waits in place, because to start it again could repeat a side effect.
+    # If the budget runs out, a node with `effects=True` waits on its worker, since a restart could repeat an effect.
     calls.may_have_acted = task.effects
     return calls
 
 
 def _lend_slot_while_idle(attempt: AttemptSteps, calls: AttemptCalls, slot_claim: SlotClaim) -> None:
-    """Let other attempts use this attempt's slot while all of its steps wait.
+    """Let other attempts use this attempt's slot while it is idle, that is, while all of its steps wait.
 
     If the node seeds the global random generators, their states are saved meanwhile, because the others may draw.
     """
-    random_states: list[Callable[[], object]] = []
+    generator_restores: list[Callable[[], object]] = []
 
     def on_idle(is_idle: bool) -> None:
-        if slot_claim.slots is None or slot_claim.is_freed:
+        if slot_claim.slots is None or slot_claim.is_freed:  # it has no slot to lend
             return
         if is_idle:
-            # For attempts that may share a slot, their shared event loop saves these states.
+            # Async attempts share their slot anyway, and their common event loop saves the states for them.
             if not slot_claim.may_share and slot_claim.habits().seeds:
-                random_states.extend(set_aside_states())
+                generator_restores.extend(set_aside_states())
             slot_claim.slots.note_idle(slot_claim, attempt)
-            return
-        slot_claim.slots.note_busy(slot_claim)
-        while random_states:
-            random_states.pop()()
+        else:
+            slot_claim.slots.note_busy(slot_claim)
+            while generator_restores:
+                restore = generator_restores.pop()
+                restore()
 
-    # A scarce capability is one that is counted, so that other attempts may be waiting for it.
+    # Note whether it holds a counted capability, such as one of two GPUs, which other attempts may be waiting for.
     attempt.holds_scarce |= bool(slot_claim.scarce)
     calls.waits.on_idle = on_idle
 
@@ -148,13 +152,14 @@ def recording_loading(calls: AttemptCalls | None, services: WorkerServices) -> I
     These calls are not steps of the node, because a worker that already has the code does not repeat them. If the
     budget refuses one, the attempt is suspended.
     """
-    if calls is None:
+    if calls is None:  # in a sandbox, the broker takes the calls
         with recording(services.broker):
             yield
         return
     tap.install()  # hooks the HTTP libraries, through which the calls are seen
     scope = calls.scope_of(None, "loading", 0)
-    may_wait, calls.may_wait = calls.may_wait, False  # a wait would keep all other attempts from loading their code
+    may_wait = calls.may_wait
+    calls.may_wait = False  # to wait for more budget here would keep all other attempts from loading their code
     try:
         with recording(scope):
             yield
@@ -173,23 +178,24 @@ def recording_steps(scope: StepScope, services: WorkerServices) -> Iterator[None
     node's code has caught that step's exception.
     """
     attempt, calls = scope.attempt, scope.attempt.calls
-    if calls is not None and services.answers is not None:
+    if calls is not None and services.answers is not None:  # the attempt can reach its lab, unlike one in a sandbox
         # Hook the HTTP libraries, the thread pools and LangGraph's interrupts, to see steps wherever they are taken.
         tap.install()
         follow_jobs()
         watch_interrupts()
         if services.seat is not None:
             _lend_slot_while_idle(attempt, calls, services.seat)
-        services.answers.listeners[attempt.task.id] = calls.put
+        services.answers.listeners[attempt.task.id] = calls.put  # passes the lab's answers on to the waiting steps
     if services.withdrawal is not None:
         services.withdrawal.on_request = attempt.note_withdrawn
     try:
-        with scope.entered(), outlasting_timeouts(scope):
+        with scope.entered(), outlasting_timeouts(scope):  # a question stays open after a timeout in the node's code
             yield
     finally:
-        # These two callbacks would keep the inputs in memory. `bool` is a stand-in that returns False.
-        attempt.read_input_ids, attempt.is_own_code = None, bool
-        if calls is not None and services.answers is not None:
+        # Drop the two callbacks that would keep the node's inputs in memory.
+        attempt.read_input_ids = None
+        attempt.is_own_code = lambda: False
+        if calls is not None and services.answers is not None:  # disconnect from the lab, and report the last calls
             services.answers.listeners.pop(attempt.task.id, None)
             calls.may_wait = False
             calls.waits.on_idle = lambda is_idle: None

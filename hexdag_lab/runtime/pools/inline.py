@@ -2,6 +2,9 @@
 
 As with Dask, attempts can be submitted before their upstreams have finished. Each starts as soon as its last upstream
 has finished, without asking the controller, so the controller needs only a few large commits.
+
+An attempt's id is (run, node, fence), where the *fence* rises with each submission of the node. A *slot* is a place for
+one running attempt. The lab *withdraws* an attempt that it no longer wants. `_put` sends a report to the controller.
 """
 
 from __future__ import annotations
@@ -66,12 +69,12 @@ _log = logging.getLogger(__name__)
 class _InlineAttempt:
     """An attempt in the pool: the number of unfinished upstreams, the attempts that wait for it, and its outcome."""
 
-    __slots__ = ("begun", "below", "code", "outcome", "priority", "task", "unmet", "upstream")
+    __slots__ = ("begun", "code", "dependents", "outcome", "priority", "task", "unfinished_upstreams", "upstream")
 
     def __init__(self, task: Task, code: bytes, upstream: dict[str, _InlineAttempt], priority: Priority) -> None:
         self.task, self.code, self.upstream, self.priority = task, code, upstream, priority
-        self.unmet, self.begun = 0, False
-        self.below: list[_InlineAttempt] = []
+        self.unfinished_upstreams, self.begun = 0, False
+        self.dependents: list[_InlineAttempt] = []
         self.outcome: AttemptOutcome | None = None
 
 
@@ -117,33 +120,36 @@ class InlinePool:
         self._published[run, version] = change
 
     def surround(self, run: str, surroundings: Surroundings) -> None:
-        """Store the process settings that a run expects, and warn of each that differs in this process."""
+        """Remember the process settings that a run expects, and warn of each that differs on this pool's threads."""
         self._surroundings[run] = surroundings
-        if is_version_key(run):  # the settings of a queue's version are applied when its tasks run
+        if is_version_key(run):  # not a run, but one version of a queue, whose settings `_execute` applies
             return
-        if (surroundings.host, surroundings.pid) == (socket.gethostname(), os.getpid()):
-            # The settings come from this very process. Its threads share all of them except scikit-learn's.
-            if not surroundings.settings.get("sklearn"):
-                return
+        is_from_this_process = (surroundings.host, surroundings.pid) == (socket.gethostname(), os.getpid())
+        if not is_from_this_process:
+            actual = here(of_main_thread=False)
+        elif surroundings.settings.get("sklearn"):
+            # The threads of one process share all settings except scikit-learn's, which they do not inherit.
             actual = replace(surroundings, settings={**surroundings.settings, "sklearn": {}})
         else:
-            actual = here(of_main_thread=False)
+            return
         for notice in surroundings.differences(actual.described()):
             self._put(run, notice)
 
     async def submit(self, tasks: Sequence[Task], code: ReadCode) -> None:
-        """Queues each task for a thread, at once or when its upstream attempts have ended."""
+        """Queue each task for a thread, at once or when its upstream attempts have ended."""
         for task in tasks:
-            # A shard is the part of a map that one worker runs. This one needs a further worker, and there is none.
+            # A shard is the part of a map that one worker runs. It `avoids` the workers that have another shard.
             if task.is_shard and task.avoids:
                 self._put(task.run, Unbegun(time.time(), task.node, task.fence, "this pool has one worker"))
                 continue
             upstream = self._upstream(task)
-            if upstream is not None:
-                attempt = _InlineAttempt(task, code(task.code), upstream, self._priorities.of(task, time.monotonic()))
-                self._held[task.run, task.node, task.fence] = attempt
-                if not self._waits(attempt):
-                    self._begin(attempt)
+            if upstream is None:  # an input is lost, and `_upstream` has reported that
+                continue
+            attempt = _InlineAttempt(task, code(task.code), upstream, self._priorities.of(task, time.monotonic()))
+            self._held[task.id] = attempt
+            must_wait = self._link_to_upstream(attempt)
+            if not must_wait:
+                self._enqueue(attempt)
 
     def _upstream(self, task: Task) -> dict[str, _InlineAttempt] | None:
         """Return the attempts in this pool that make a task's inputs, by node, whether they have finished or not.
@@ -152,7 +158,7 @@ class InlinePool:
         """
         attempts = {}
         for node_input in task.inputs:
-            if not node_input.from_pool:
+            if not node_input.from_pool:  # its value is stored, so the task does not wait for it
                 continue
             upstream_attempt = self._held.get((task.run, node_input.up, node_input.fence))
             if upstream_attempt is None:
@@ -163,25 +169,28 @@ class InlinePool:
             attempts[node_input.up] = upstream_attempt
         return attempts
 
-    def _waits(self, attempt: _InlineAttempt) -> bool:
-        """Register an attempt with its unfinished upstreams, and return whether it has any. The last one starts it."""
+    def _link_to_upstream(self, attempt: _InlineAttempt) -> bool:
+        """Add an attempt to the dependents of each unfinished upstream, and return whether there is such an upstream.
+
+        If there is, the last of them to end starts the attempt.
+        """
         with self._lock:
             for upstream in attempt.upstream.values():
                 if upstream.outcome is None:
-                    upstream.below.append(attempt)
-                    attempt.unmet += 1
-            return attempt.unmet > 0
+                    upstream.dependents.append(attempt)
+                    attempt.unfinished_upstreams += 1
+            return attempt.unfinished_upstreams > 0
 
-    def _upstream_ended(self, dependents: Iterable[_InlineAttempt]) -> None:
-        """Start each dependent of a finished attempt that has no other unfinished upstream."""
+    def _upstream_ended(self, dependents: Sequence[_InlineAttempt]) -> None:
+        """Tell the dependents of an attempt that it has ended, and start those that wait for no other upstream."""
         with self._lock:
             for attempt in dependents:
-                attempt.unmet -= 1
-            ready_attempts = [attempt for attempt in dependents if not attempt.unmet]
+                attempt.unfinished_upstreams -= 1
+            ready_attempts = [attempt for attempt in dependents if attempt.unfinished_upstreams == 0]
         for attempt in ready_attempts:
-            self._begin(attempt)
+            self._enqueue(attempt)
 
-    def _begin(self, held: _InlineAttempt) -> None:
+    def _enqueue(self, held: _InlineAttempt) -> None:
         self._nodes.do(partial(self._run, held), held.priority)
 
     async def withdraw(self, run: str, attempts: Sequence[tuple[str, int]]) -> None:
@@ -196,11 +205,11 @@ class InlinePool:
     async def hold(self, run: str, attempts: Sequence[tuple[str, int]]) -> None:
         for node, fence in attempts:
             held = self._held.get((run, node, fence))
-            if held is not None and self._take(held):
+            if held is not None and self._claim(held):
                 del self._held[run, node, fence]
                 self._put(run, Unbegun(time.time(), node, fence))
 
-    def _take(self, held: _InlineAttempt) -> bool:
+    def _claim(self, held: _InlineAttempt) -> bool:
         """Claim an attempt. Only the first caller gets True, and then decides whether it starts."""
         with self._lock:
             begun, held.begun = held.begun, True
@@ -219,13 +228,19 @@ class InlinePool:
     async def end(self, run: str, keep: Sequence[tuple[str, int]]) -> None:
         """Forget a run's versions, and stop and drop its attempts, except those that `keep` names as (node, fence)."""
         kept_attempts = {(run, node, fence) for node, fence in keep}
-        for attempt in list(self._held):
-            if attempt[0] == run and attempt not in kept_attempts:
-                self._held.pop(attempt, None)
-        self._stop(attempt for attempt in list(self._withdrawals) if attempt[0] == run and attempt not in kept_attempts)
+
+        def is_unwanted(attempt_id: AttemptId) -> bool:
+            attempt_run, _, _ = attempt_id
+            return attempt_run == run and attempt_id not in kept_attempts
+
+        # Both dicts are copied first, because the pool's threads change them.
+        for attempt_id in filter(is_unwanted, list(self._held)):
+            self._held.pop(attempt_id, None)
+        self._stop(filter(is_unwanted, list(self._withdrawals)))
         self._priorities.end(run)
-        for version in [key for key in self._published if key[0] == run]:
-            del self._published[version]
+        for published_run, version in list(self._published):
+            if published_run == run:
+                del self._published[run, version]
 
     async def value(self, run: str, node: str, fence: int) -> Any:
         held = self._held.get((run, node, fence))
@@ -248,90 +263,90 @@ class InlinePool:
         raise Refused(text, rule="inline-pool", fix='use hx.Lab(pool="dask")')
 
     def _run(self, attempt: _InlineAttempt) -> None:
-        """Waits for a slot, runs the attempt in it, and frees the slot."""
+        """On one of the pool's threads: wait for a slot, run the attempt in it, and free the slot."""
         task = attempt.task
-        is_async = task.confined is None and is_async_code(attempt.code)
+        is_async = task.confined is None and is_async_code(attempt.code)  # such attempts may share a slot
         # An attempt that gives up its slot still occupies this thread, so the pool then starts another thread.
         replace_thread = partial(self._nodes.replace, threading.current_thread())
         slot_claim = SlotClaim(
-            function_of(task), is_async, task.run, self._slots, replace_thread, leave_pool=replace_thread
+            function_of(task), is_async, task.run, self._slots, lend=replace_thread, leave_pool=replace_thread
         )
 
-        def free_slot() -> None:
+        def abandon() -> None:  # for a withdrawn attempt that does not stop in time
             self._slots.free(slot_claim)
             replace_thread()
 
-        def explain(why: str) -> None:
-            if task.is_in_run:
+        def report_long_wait(why: str) -> None:
+            if task.is_in_run:  # and not in a trial or a study
                 self._put(task.run, SlotKept(time.time(), task.node, task.fence, why))
 
-        withdrawal = self._withdrawals[task.id] = Withdrawal(task, free_slot)
+        withdrawal = self._withdrawals[task.id] = Withdrawal(task, abandon)
         try:
-            self._slots.take(slot_claim, stops_waiting=lambda: self._held.get(task.id) is not attempt, explain=explain)
-            self._run_seated(attempt, self._world(slot_claim, withdrawal))
+            self._slots.take(slot_claim, stops_waiting=lambda: not self._is_wanted(attempt), explain=report_long_wait)
+            self._run_in_slot(attempt, self._services(slot_claim, withdrawal))
         finally:
             withdrawal.end()
             self._withdrawals.pop(task.id, None)
             self._slots.free(slot_claim)
 
-    def _run_seated(self, attempt: _InlineAttempt, services: WorkerServices) -> None:
-        """Runs an attempt that has its slot, reports its end, and starts the attempts that waited for it."""
+    def _is_wanted(self, attempt: _InlineAttempt) -> bool:
+        """Whether the lab has neither withdrawn nor forgotten an attempt."""
+        return self._held.get(attempt.task.id) is attempt
+
+    def _run_in_slot(self, attempt: _InlineAttempt, services: WorkerServices) -> None:
+        """Run an attempt that has its slot, report its end, and start the attempts that waited for it."""
         task = attempt.task
-        attempt_id = (task.run, task.node, task.fence)
-        # The attempt may have been withdrawn while it waited for its slot.
-        if self._held.get(attempt_id) is not attempt or not self._take(attempt):
+        # The lab may have withdrawn the attempt, or put it on hold, while it waited for its slot.
+        if not self._is_wanted(attempt) or not self._claim(attempt):
             return
         final_reports: list[Any] = []
-        result_reported = threading.Lock()
-        result_reported.acquire()
+        end_reported = threading.Lock()  # a gate, which stays closed until `final_reports` are sent
+        end_reported.acquire()
 
-        def say(message: object) -> None:
+        def send(message: object) -> None:
             if isinstance(message, ENDS):
-                final_reports.append(message)  # reported below, once the value is available
+                final_reports.append(message)  # sent below, once the pool has the value that the lab may ask for
             elif isinstance(message, PreviewMade):
-                with result_reported:  # it comes from another thread, and must not overtake the result
+                with end_reported:  # a slow preview comes from another thread, and must not overtake the result
                     self._put(task.run, message)
             else:
                 self._put(task.run, message)
 
         upstream = {name: upstream_attempt.outcome or NOTHING for name, upstream_attempt in attempt.upstream.items()}
-        self._busy[attempt_id] = task.node
+        self._busy[task.id] = task.node
         try:
-            outcome = self._execute(attempt, upstream, say, services)
+            outcome = self._execute(attempt, upstream, send, services)
         finally:
-            del self._busy[attempt_id]
+            del self._busy[task.id]
         attempt.upstream = {}  # otherwise a chain would keep the values of all its upstreams in memory
-        with self._lock:  # after this, `_waits` sees the outcome
-            attempt.outcome, dependents = outcome, attempt.below
-            attempt.below = []
+        with self._lock:  # from here on, `_link_to_upstream` sees the outcome, and adds no more dependents
+            attempt.outcome = outcome
+            dependents, attempt.dependents = attempt.dependents, []
         for message in final_reports:
             self._put(task.run, message)
-        result_reported.release()
-        if not outcome.ok and self._held.get(attempt_id) is attempt:  # it has no result
-            self._held.pop(attempt_id, None)
+        end_reported.release()
+        if not outcome.ok and self._is_wanted(attempt):  # there is no result to hold
+            self._held.pop(task.id, None)
         self._upstream_ended(dependents)
 
     def _execute(
         self, attempt: _InlineAttempt, upstream: dict[str, AttemptOutcome], send: SendMessage, services: WorkerServices
     ) -> AttemptOutcome:
-        """Runs a task's code: in a sandbox, with the settings of its pinned version, or directly."""
-        task = attempt.task
-        # The key differs from the run's id if a queue's version has settings of its own. `confined` code is a study's.
-        key = key_for(task, self._surroundings)
-        if task.confined is None and key != task.run:
-            return in_process.execute_pinned(task, attempt.code, upstream, send, services, self._surroundings[key])
-        if task.confined is None:
-            # With the same scope, all runs share their globals. Programs for this pool rely on that to count calls.
-            return execute_watched(task, attempt.code, upstream, send, services, scope="", alone=False)
-        from hexdag_lab.worker.sandbox.attempt import execute_confined  # most labs never need it
+        """Run a task's code: in a sandbox, with the stored settings of a queue's version, or directly."""
+        task, code = attempt.task, attempt.code
+        if task.confined is not None:  # a study's code, which nobody has approved
+            from hexdag_lab.worker.sandbox.attempt import execute_confined  # most labs never need it
 
-        def wanted() -> bool:
-            return self._held.get(task.id) is attempt
+            surroundings = self._surroundings.get(task.run)
+            is_wanted = partial(self._is_wanted, attempt)
+            return execute_confined(task, code, send, services, surroundings=surroundings, wanted=is_wanted)
+        settings_key = key_for(task, self._surroundings)
+        if settings_key != task.run:  # the task's version of a queue has settings of its own
+            return in_process.execute_pinned(task, code, upstream, send, services, self._surroundings[settings_key])
+        # With one scope for all runs, they share their globals. Programs for this pool rely on that to count calls.
+        return execute_watched(task, code, upstream, send, services, scope="", alone=False)
 
-        surroundings = self._surroundings.get(task.run)
-        return execute_confined(task, attempt.code, send, services, surroundings=surroundings, wanted=wanted)
-
-    def _world(self, seat: SlotClaim, withdrawal: Withdrawal) -> WorkerServices:
+    def _services(self, seat: SlotClaim, withdrawal: Withdrawal) -> WorkerServices:
         blobs = self.blobs
         fetch, keep = (blobs.get, partial(self._writes.put, blobs)) if blobs else (_nowhere, None)
         return WorkerServices(

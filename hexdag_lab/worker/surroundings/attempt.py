@@ -33,7 +33,7 @@ from .notices import notices_to, warn_user
 MOST_KNOWN = 256  #: functions whose reach is remembered
 _log = logging.getLogger(__name__)
 #: Keeps the functions alive, so that their ids are not reused.
-_known: dict[tuple[int, bool], tuple[Callable[..., Any], References]] = {}
+_cached_references: dict[tuple[int, bool], tuple[Callable[..., Any], References]] = {}
 
 
 def execute_watched(
@@ -41,65 +41,84 @@ def execute_watched(
     code: bytes,
     upstream: Mapping[str, AttemptOutcome],
     send: SendMessage,
-    world: WorkerServices,
+    services: WorkerServices,
     *,
     scope: str,
     alone: bool,
     joins: bool = False,
     wanted: Surroundings | None = None,
 ) -> AttemptOutcome:
-    """Like `execute`, but also warn of code that depends on its process, as by random draws or changed globals.
+    """Like `execute`, but also warn the user if the code depends on its process, as by random draws or changed globals.
 
-    Runs with the same `scope` share their globals. `alone` says that no other code runs in this process, except
-    attempts of the same run that share a slot, and `joins` that some of those are running. `wanted` has the run's
-    surroundings, if this worker has applied them.
-
-    A notebook's attempt that runs alone leaves no changed globals to the next attempt.
+    Args:
+        scope: Names the copy of the code to load. Attempts with the same scope share their globals.
+        alone: Whether this process runs nothing else, except attempts of the same run that share one slot.
+        joins: Whether some of those attempts are running now.
+        wanted: The process settings of the user's program, if this worker has applied them.
     """
-    draws = DrawWatch(alone and not joins)
-    variables = VariableWatch()
-    addresses = AddressWatch(lambda text: send(RunNotice(text, text)))
-
-    def watch(loaded: LoadedCode, data: bytes) -> None:
-        # Search for generators only if the packed code has the word "random" or "Random".
-        draws.watch(_reach(loaded.fn, is_searched=b"andom" in data))
-        if world.seat is not None:
-            world.seat.habits = partial(_habits_of, loaded.fn)
-        if alone and task.in_notebook:
-            variables.watch(loaded)
-        if wanted is not None:
-            node = getattr(loaded.fn, "__name__", task.node) if task.stages else task.node
-            for notice in _missing_setups(wanted, node, loaded, data):
-                send(notice)
-
-    def say_notices_first(message: Message) -> None:
-        if type(message) is Succeeded:
-            for notice in draws.notices(task.node, task.label):
-                send(notice)
-            for name in variables.end():
-                send(change_notice(task.node, task.label, name))
-        elif type(message) is Failed and world.seat is not None and world.seat.warning:
-            send(RunNotice(f"{task.label} was blocked", world.seat.warning))
-        addresses.compare()  # a node may import a module inside its function
-        send(message)
-
-    if task.is_in_test:  # so that it changes none of the globals that real cases have
+    watch = _ProcessWatch(task, send, services, alone=alone, joins=joins, wanted=wanted)
+    if task.is_in_test:  # a test of a proposal on past cases must not change the globals that real cases use
         scope = f"{scope} in tests"
-    token = run_code.set(RunCode(scope, watch, warn=warn_user, addresses=addresses))
+    # The loader of code reads this context variable, and calls `watch.on_load` for each function that it is asked for.
+    token = run_code.set(RunCode(scope, watch.on_load, warn=warn_user, addresses=watch.addresses))
     try:
         with notices_to(send):
-            # A test on a queue's past cases runs dry. A task with stages is a walker, which takes cases through them.
+            # A task with stages is a queue's walker, which takes cases through those stages.
             if task.is_in_test:
                 attempt = partial(walker.walk, task) if task.stages else partial(execute, task, code, upstream)
-                return dry_job.DryJob(task, send, world).run(attempt)
+                return dry_job.DryJob(task, send, services).run(attempt)
             if task.stages:
-                return walker.walk(task, send, world)
-            return execute(task, code, upstream, say_notices_first, world)
+                return walker.walk(task, send, services)
+            return execute(task, code, upstream, watch.send_after_warnings, services)
     finally:
         run_code.reset(token)
-        if world.seat is not None:
-            world.seat.habits = CodeHabits  # an open connection may keep the seat, and must not keep the code
-        variables.end()
+        watch.end()
+
+
+class _ProcessWatch:
+    """Watches how one attempt's code uses its process, and sends warnings. The options are `execute_watched`'s."""
+
+    def __init__(
+        self, task: Task, send: SendMessage, services: WorkerServices,
+        *, alone: bool, joins: bool, wanted: Surroundings | None,
+    ) -> None:  # fmt: skip
+        self._task, self._send, self._slot_claim = task, send, services.seat
+        self._alone, self._wanted = alone, wanted
+        self._draws = DrawWatch(alone and not joins)
+        self._variables = VariableWatch()
+        self.addresses = AddressWatch(lambda text: send(RunNotice(text, text)))
+
+    def on_load(self, loaded: LoadedCode, packed_code: bytes) -> None:
+        """Note the state of the random generators and variables that some code uses, before that code runs."""
+        task = self._task
+        mentions_random = b"andom" in packed_code  # "random" or "Random"; other code is not searched
+        self._draws.watch(_references_of(loaded.fn, is_searched=mentions_random))
+        if self._slot_claim is not None:
+            self._slot_claim.habits = partial(_habits_of, loaded.fn)
+        if self._alone and task.in_notebook:
+            self._variables.watch(loaded)
+        if self._wanted is not None:
+            node = getattr(loaded.fn, "__name__", task.node) if task.stages else task.node
+            for notice in _missing_setups(self._wanted, node, loaded, packed_code):
+                self._send(notice)
+
+    def send_after_warnings(self, message: Message) -> None:
+        """Send a report of the attempt, after the warnings that are due by then."""
+        task, send = self._task, self._send
+        if type(message) is Succeeded:
+            for notice in self._draws.notices(task.node, task.label):
+                send(notice)
+            for name in self._variables.end():
+                send(change_notice(task.node, task.label, name))
+        elif type(message) is Failed and self._slot_claim is not None and self._slot_claim.warning:
+            send(RunNotice(f"{task.label} was blocked", self._slot_claim.warning))
+        self.addresses.compare()  # a node may import a module inside its function
+        send(message)
+
+    def end(self) -> None:
+        if self._slot_claim is not None:
+            self._slot_claim.habits = CodeHabits  # an open connection may keep the claim, and must not keep the code
+        self._variables.end()  # drops changed code from the cache, so that the next attempt gets fresh globals
 
 
 def _missing_setups(wanted: Surroundings, node: str, loaded: LoadedCode, data: bytes) -> Iterator[RunNotice]:
@@ -115,26 +134,28 @@ def _missing_setups(wanted: Surroundings, node: str, loaded: LoadedCode, data: b
 
 
 def _habits_of(fn: Callable[..., Any]) -> CodeHabits:
-    reach = _reach(fn, is_searched=True)
+    reach = _references_of(fn, is_searched=True)
     return CodeHabits(reach.seeds_globally, reach.lists_all_tasks)
 
 
-def _reach(fn: Callable[..., Any], *, is_searched: bool) -> References:
-    """Return what a function refers to, in which random generators are looked for; nothing unless `is_searched`.
+def _references_of(fn: Callable[..., Any], *, is_searched: bool) -> References:
+    """Return the random generators and names that a function refers to; an empty result unless `is_searched`.
 
-    The cache keeps the function alive, so that its id is not reused.
+    The result is cached even if it is empty, because it also remembers which generators were already warned of.
     """
     key = id(fn), is_searched
-    if (cache_entry := _known.get(key)) is None:
-        try:
-            references = References.of(fn) if is_searched else References()
-        except Exception as error:  # looking at users' objects runs their code
-            _log.info("cannot search the code of a node for random generators: %r", error)
-            references = References()
-        if len(_known) >= MOST_KNOWN:
-            _known.clear()
-        cache_entry = _known[key] = fn, references
-    return cache_entry[1]
+    if (cache_entry := _cached_references.get(key)) is not None:
+        _, references = cache_entry
+        return references
+    try:
+        references = References.of(fn) if is_searched else References()
+    except Exception as error:  # looking at users' objects runs their code
+        _log.info("cannot search the code of a node for random generators: %r", error)
+        references = References()
+    if len(_cached_references) >= MOST_KNOWN:
+        _cached_references.clear()
+    _cached_references[key] = fn, references  # keeps the function alive, so that its id is not reused
+    return references
 
 
 # -- Finds out whether an attempt changes the variables that came with its code, as in `frame["price"] *= rate`.
@@ -170,21 +191,24 @@ class VariableWatch:
         self._watched.append((loaded, before))
 
     def end(self) -> list[str]:
-        """Return the names of the global data that the watched code has changed. A second call returns none.
+        """Stop watching, and return the names of the variables whose data the code has changed.
 
         Code whose variables have changed, or cannot be compared, is dropped from the cache, and so is loaded afresh.
         """
-        names = set[str]()
+        changed_names = set[str]()
         while self._watched:
-            (loaded, old_values), new_values = self._watched.pop(), None
-            with suppress(Exception):
+            loaded, old_values = self._watched.pop()
+            new_values = None
+            with suppress(Exception):  # looking at users' objects runs their code
                 new_values = _values(loaded)
             if old_values is None or new_values is None:
                 load.forget(loaded)
             elif new_values != old_values:
                 load.forget(loaded)
-                names |= {key[1] for key, value in new_values.items() if value.is_data and value != old_values.get(key)}
-        return sorted(names)
+                for (namespace, name), value in new_values.items():
+                    if value.is_data and value != old_values.get((namespace, name)):
+                        changed_names.add(name)
+        return sorted(changed_names)
 
 
 def change_notice(node: str, function: str, name: str) -> RunNotice:
