@@ -1,4 +1,8 @@
-"""Prepares functions and values for workers: code becomes a signed reference to a blob, and a value a `ValueRef`."""
+"""Prepares functions and values for workers: code becomes a signed reference to a blob, and a value a `ValueRef`.
+
+To *pack* code is to pickle a node's functions with the globals that they use. A *shipped* spec is a `NodeSpec` whose
+`blob` refers to its packed code, as "SHA-256.SIGNATURE". To *renew* a blob saves it from garbage collection.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +15,7 @@ from contextlib import suppress
 from dataclasses import replace
 from hashlib import sha256
 from itertools import chain
-from typing import Any
+from typing import Any, NamedTuple
 
 from hexdag_lab.blobs import FileBlobs
 from hexdag_lab.core.base.errors import (
@@ -66,13 +70,21 @@ FUNCTIONS = 2000  #: functions whose stored code is remembered
 TRIES = 3  #: attempts to read a function while another thread changes what it uses
 
 
+class _StoredCode(NamedTuple):
+    """An entry in the cache of code that was packed and stored."""
+
+    functions: KeptFunctions  #: keeps them alive, so that their ids in the cache's key are not reused
+    reference: str
+    source: NodeSource | None
+
+
 class Shipping:
     """Prepares code and values of one lab, with its blobs and its key. Any thread may use it."""
 
     def __init__(self, blobs: Blobs, hmac_key: HmacKey) -> None:
         self.blobs, self.key = blobs, hmac_key
         self.previews = True  #: False: only nodes with a `preview` function of their own have previews
-        self._known: OrderedDict[Content, tuple[KeptFunctions, str, NodeSource | None]] = OrderedDict()
+        self._known: OrderedDict[Content, _StoredCode] = OrderedDict()
         self._bytes: OrderedDict[str, bytes] = OrderedDict()
         self._size = 0
         self._blob_names: dict[str, str] = {}  # by the hash of plain code, which is all that a worker knows
@@ -86,23 +98,27 @@ class Shipping:
     def spec(self, spec: NodeSpec) -> NodeSpec:
         """Store the code of a spec, and return the spec with a reference to it. Raises `SchemaError` if the function
         cannot be pickled, or a parameter is too large."""
-        return self._specs([spec])[0]
+        return self._ship_all([spec])[0]
 
-    def _specs(self, specs: Iterable[NodeSpec]) -> list[NodeSpec]:
-        """Return the specs with their code stored for workers. Equal code is packed only once."""
+    def _ship_all(self, specs: Iterable[NodeSpec]) -> list[NodeSpec]:
+        """Store the code of some specs, and return the shipped specs. Equal code is packed only once.
+
+        `_ship` has a cache for that, but only for code whose digest covers all that it uses. Other code, such as code
+        with an API key, is shared just within this call: a sweep of 100 nodes packs its model client once.
+        """
         checked_blobs = set[str]()
-        first_by_content: dict[Content, NodeSpec] = {}
+        first_by_key: dict[Content, NodeSpec] = {}
         shipped_specs = []
         for spec in specs:
-            # `_spec` cannot cache code whose digest misses something that it uses. The nodes of a sweep still share one
-            # packing of such code, because it may reach a large object, such as a model client.
-            key = _content_now(spec)
-            if key is not None and key in first_by_content:
-                shipped_specs.append(_shipped_like(first_by_content[key], self._prepared(spec)))
-                continue
-            shipped_specs.append(self._spec(self._prepared(spec), checked_blobs))
-            if key is not None:
-                first_by_content[key] = shipped_specs[-1]
+            key = _key_within_call(spec)  # None if the code is left to `_ship`
+            prepared_spec = self._prepared(spec)
+            if key is not None and key in first_by_key:
+                shipped_spec = _shipped_like(first_by_key[key], prepared_spec)
+            else:
+                shipped_spec = self._ship(prepared_spec, checked_blobs)
+                if key is not None:
+                    first_by_key[key] = shipped_spec
+            shipped_specs.append(shipped_spec)
         return shipped_specs
 
     def _prepared(self, spec: NodeSpec) -> NodeSpec:
@@ -111,38 +127,41 @@ class Shipping:
             return spec.but(preview=False)
         return spec
 
-    def _spec(self, spec: NodeSpec, checked_blobs: set[str]) -> NodeSpec:
+    def _ship(self, spec: NodeSpec, checked_blobs: set[str]) -> NodeSpec:
         """Return `spec` with its code stored as a blob. An earlier blob of the same code is reused while it is valid.
 
-        An entry of the cache `_known` is (functions, the blob's reference, source). `checked_blobs` has the blobs that
-        were already verified for this change.
+        `checked_blobs` has the blobs that were already verified for this change, so that none is verified twice.
         """
-        if spec.fn is None:
+        if spec.fn is None:  # this process has no live function, as for a spec from a journal
             if not spec.blob:
                 return spec.shipped(self._put(pack(spec)))
-            # Keep the stored code from being collected. If it is already lost, the node will fail and say so.
-            self._renew_code(spec.blob, checked_blobs)
+            self._renew_code(spec.blob, checked_blobs)  # if the blob is already lost, the node will fail and say so
             return self.with_classes(spec)
-        key = _content(spec)
-        cache_entry = self._known.get(key) if key else None
+        key = _cache_key(spec)
+        cached_code = self._known.get(key) if key else None
         if (
-            cache_entry is not None
-            and self._is_faithful(cache_entry[1], spec, checked_blobs)
-            and self._renew_code(cache_entry[1], checked_blobs)
+            cached_code is not None
+            and self._matches_globals(cached_code.reference, spec, checked_blobs)
+            and self._renew_code(cached_code.reference, checked_blobs)
         ):
-            return spec.shipped(cache_entry[1], cache_entry[2])
-        spec, data = _packed(spec)
-        reference, key = self._put(data), _content(spec)
+            return spec.shipped(cached_code.reference, cached_code.source)
+        spec, data = _pack_consistently(spec)
+        reference = self._put(data)
         checked_blobs.add(reference)
-        source = None if is_text(spec) else with_tools(source_of_node(spec), spec)  # text comes with its source
+        key = _cache_key(spec)  # again, because packing may have found newer code
+        # Voters read the node's source, with that of its tools. A node that came as text has its source already.
+        source = None if is_text(spec) else with_tools(source_of_node(spec), spec)
         if key:
-            with self._lock:  # keeps the functions alive, so that their ids are not reused
-                self._known[key] = (_functions(spec), reference, source)
-                while len(self._known) > FUNCTIONS:
-                    self._known.popitem(last=False)
+            self._cache(key, _StoredCode(_functions(spec), reference, source))
         return spec.shipped(reference, source)
 
-    def _is_faithful(self, reference: str, spec: NodeSpec, checked: set[str]) -> bool:
+    def _cache(self, key: Content, code: _StoredCode) -> None:
+        with self._lock:
+            self._known[key] = code
+            while len(self._known) > FUNCTIONS:
+                self._known.popitem(last=False)
+
+    def _matches_globals(self, reference: str, spec: NodeSpec, checked: set[str]) -> bool:
         """Whether code that was packed earlier still describes its globals. A digest has only their statements."""
         if reference in checked:
             return True
@@ -242,59 +261,57 @@ class Shipping:
         last = self._last
         if last is not None and last[0] is dag and all(self._renew_code(code, set()) for code in last[2]):
             return last[1]
-        specs = self._specs(entry.spec for entry in dag.entries.values())
+        specs = self._ship_all(entry.spec for entry in dag.entries.values())
         wires = (entry.wires for entry in dag.entries.values())
         shipped = Dag.from_entries(zip(specs, wires, strict=True), dag.version)
-        self._last = (dag, shipped, {str(spec.blob) for spec in specs}) if all(map(_content, specs)) else None
+        self._last = (dag, shipped, {str(spec.blob) for spec in specs}) if all(map(_cache_key, specs)) else None
         return shipped
 
     def changeset(self, changeset: Changeset) -> Changeset:
-        """Return the changeset with its nodes' code stored, and with specs that refer to that code.
+        """Store the code of a changeset's new nodes, and return the changeset with the shipped specs.
 
-        A spec that was taken from a run or a proposal keeps the code that it has there. The others get the current
-        code.
+        A spec that was taken from a run or a proposal keeps the code that it has there. The others get the code that
+        their functions have now.
         """
         new_specs = {name: change.new for name, change in changeset.nodes.items() if change.new is not None}
         shipped_specs = self._with_kept_code(new_specs)
-        unshipped_names = [name for name in new_specs if name not in shipped_specs]
-        shipped_specs.update(
-            zip(unshipped_names, self._specs(all_current(new_specs[name] for name in unshipped_names)), strict=True)
-        )
+        other_names = [name for name in new_specs if name not in shipped_specs]
+        current_specs = all_current(new_specs[name] for name in other_names)
+        shipped_specs.update(zip(other_names, self._ship_all(current_specs), strict=True))
         nodes = {name: NodeChange(change.old, shipped_specs.get(name)) for name, change in changeset.nodes.items()}
-        # `target`, the graph after the change, still has the specs from before they were stored, so it is dropped. The
-        # reason and `in_reply_to` belong to the proposal, and the journal does not keep them with a changeset.
+        # Drop `target`, the graph after the change, because its specs are not shipped. Drop `reason` and
+        # `in_reply_to`, because the journal keeps them with the proposal.
         return replace(changeset, nodes=nodes, target=None, reason="", in_reply_to="")
 
     def _with_kept_code(self, specs: Mapping[str, NodeSpec]) -> dict[str, NodeSpec]:
         """Return the specs, by name, that already have stored code and can keep it.
 
-        If the user has edited such code since, a warning says that the edit is not part of the change. Raises
-        `SchemaError` if new parameters need a global that the stored code lacks.
+        So a change of a parameter does not bring along what the user has edited in the function since. A warning says
+        that such an edit is left out.
         """
         checked_blobs = set[str]()
-        edits_by_code: dict[str, list[str]] = {}  # the nodes of a sweep share their code
+        edits_by_blob: dict[str, list[str]] = {}  # the nodes of a sweep share their code, which is compared only once
         kept_specs = {}
         for name, spec in specs.items():
             if not spec.blob or not self._is_signed(spec.blob) or not self._renew_code(spec.blob, checked_blobs):
-                continue
+                continue  # this lab does not have its code
             check_params(spec.name, spec.params)
-            is_first = spec.blob not in edits_by_code
-            if is_first:
-                edits_by_code[spec.blob] = edits_since(spec)
-            edits = edits_by_code[spec.blob]
-            classes = edited_classes(spec)
-            # The parameters may need globals or classes that the stored code lacks. Nothing was edited, so it is safe
-            # to pack the code again.
-            if not edits and not classes and needs_packing(spec):
+            is_first_with_blob = spec.blob not in edits_by_blob
+            if is_first_with_blob:
+                edits_by_blob[spec.blob] = edits_since(spec)
+            code_edits = edits_by_blob[spec.blob]  # the names of the edited functions and constants
+            class_edits = edited_classes(spec)  # the names of the edited classes of its parameters
+            # New parameters may need globals or classes that the stored code lacks. If nothing was edited, the caller
+            # can safely pack the code again.
+            if not code_edits and not class_edits and needs_packing(spec):
                 continue
-            if edits and (missing_globals := newly_named_globals(spec)):
-                text = f"{name}: its new parameters use {', '.join(missing_globals)}, which its stored code lacks"
-                fix = f"reload({spec.code.name}) first, which also proposes your edit of {', '.join(edits)}"
-                raise error_with_fix(SchemaError, text, rule="unstored-global", fix=fix)
-            if edits and is_first:
-                self._warn_of_edits(spec, edits, f"reload({spec.code.name}) on the run or queue proposes that edit")
-            if classes:
-                self._warn_of_edits(spec, classes, "to propose that edit, set the parameter to a new object")
+            if code_edits:
+                _refuse_unstored_globals(name, spec, code_edits)
+            if code_edits and is_first_with_blob:
+                fix = f"reload({spec.code.name}) on the run or queue proposes that edit"
+                self._warn_of_edits(spec, code_edits, fix)
+            if class_edits:
+                self._warn_of_edits(spec, class_edits, "to propose that edit, set the parameter to a new object")
             kept_specs[name] = self.with_classes(spec)
         return kept_specs
 
@@ -322,11 +339,11 @@ class Shipping:
         return changeset.for_node(nodes)
 
     def code(self, reference: str) -> bytes:
-        """The bytes of stored code. Raises `NotAllowed` if the reference is not signed with the lab's key."""
+        """Return the bytes of stored code. Raises `NotAllowed` if the reference is not signed with the lab's key."""
         digest = self.key.code_digest(reference)
         data = self._bytes.get(digest)
         if data is None:
-            data = from_blob(self.blobs.get(digest), self.key.mac)
+            data = from_blob(self.blobs.get(digest), self.key.mac)  # decrypts the code, if its blob is encrypted
             self._remember(digest, data)
         return data
 
@@ -335,20 +352,21 @@ class Shipping:
         return reference.partition(".")[0] in self._bytes
 
     def check(self, task: Task) -> None:
-        """Raises `NotAllowed` if an attempt would run code or load a pickle that is not signed with the lab's key."""
-        # This call checks the signature of the code.
-        self.key.code_digest(task.code)
-        if task.confined is not None:  # its inputs are only loaded in a sandbox
+        """Raise `NotAllowed` if an attempt would run code or load a pickle that is not signed with the lab's key."""
+        self.key.code_digest(task.code)  # raises if the code's signature is wrong
+        if task.confined is not None:  # a study's task loads its inputs only in a sandbox
             return
         for node_input in task.inputs:
+            upstream_node, ref = node_input.up, node_input.kept
             # A value in the pool's memory is not read from the store, so it has no signature to check.
-            if node_input.kept is not None and node_input.kept.where != "pool":
-                label = f"the result of {node_input.up}" if node_input.up else f"the input {node_input.param!r}"
-                self.key.check_value(node_input.kept, label)
+            if ref is not None and ref.where != "pool":
+                label = f"the result of {upstream_node}" if upstream_node else f"the input {node_input.param!r}"
+                self.key.check_value(ref, label)
         if task.saved is not None:
             self.key.check_value(task.saved, f"what {task.node} gave to checkpoint()")
-        for batch in task.each.saved if task.each else ():
-            self.key.check_value(batch, f"a finished item of {task.node}")
+        if task.each:  # a map, with the items that its earlier attempts have finished
+            for batch in task.each.saved:
+                self.key.check_value(batch, f"a finished item of {task.node}")
 
     def check_python(self, run: str, specs: Iterable[NodeSpec]) -> None:
         """Raises `Refused` if the code of a node is from another minor version of Python, and so cannot run here."""
@@ -421,7 +439,7 @@ class Shipping:
         if ref.where == PRUNED:
             fix = "run.revert(to=…) or run.fork(version=…) recomputes it"
             raise error_with_fix(NotFinished, f"{what} was pruned", rule="pruned-result", fix=fix)
-        # For a queue's source, the journal has only the numbers of the cases, and not what the source has returned.
+        # The result of a queue's source node is only a listing: the numbers of the cases that the source has returned.
         if is_listing(ref):
             raise NotFinished(f"{what} is not stored, because its cases are; read cases[key].value")
         self.key.check_value(ref, what)
@@ -440,7 +458,7 @@ def _functions(spec: NodeSpec) -> KeptFunctions:
     return (spec.fn, spec.preview, spec.sample, *[callback and callback.fn for callback in callbacks])
 
 
-def _content(spec: NodeSpec) -> Content | None:
+def _cache_key(spec: NodeSpec) -> Content | None:
     """Identifies the code of a spec; None if its digests do not cover everything that the code uses."""
     codes = [spec.code, *[callback.code for callback in (spec.when, spec.on_error, spec.setup) if callback]]
     is_covered = all(code.known and not code.has_keys for code in codes)
@@ -449,9 +467,9 @@ def _content(spec: NodeSpec) -> Content | None:
     return (*map(id, _functions(spec)), *[code.digest for code in codes], frozenset(classes_of(spec)))
 
 
-def _content_now(spec: NodeSpec) -> Content | None:
-    """Identifies code that `_content` does not, among specs that are shipped together; None for any other."""
-    if spec.fn is None or spec.version is not None or _content(spec) is not None:
+def _key_within_call(spec: NodeSpec) -> Content | None:
+    """Identifies code that `_cache_key` does not, among specs that are shipped together; None for any other."""
+    if spec.fn is None or spec.version is not None or _cache_key(spec) is not None:
         return None  # behind a version, the strings in each node's parameters may name other globals
     live = (*_functions(spec), *live_parts(spec).values())
     return (*map(id, live), spec.code.digest, frozenset(classes_of(spec)))
@@ -465,14 +483,24 @@ def _shipped_like(first: NodeSpec, spec: NodeSpec) -> NodeSpec:
     return current_spec.shipped(str(first.blob), None if is_text(spec) else first.source)
 
 
-def _packed(spec: NodeSpec) -> tuple[NodeSpec, bytes]:
-    """Return a spec and its packed code, in a state in which the two match.
+def _pack_consistently(spec: NodeSpec) -> tuple[NodeSpec, bytes]:
+    """Pack a spec's code, and return the bytes with a spec whose digest describes exactly that code.
 
     Another thread may change the code's globals while they are packed. The code is then read and packed again.
     """
     for _ in range(TRIES):
-        data, current_spec = pack(spec), current(spec)
+        data = pack(spec)
+        current_spec = current(spec)  # the same object if the code is unchanged
         if current_spec is spec:
             return spec, data
         spec = current_spec
-    return spec.but(code=replace(spec.code, known=False)), pack(spec)  # it keeps changing, so it is not cached
+    # The code keeps changing. `known=False` says that its digest is not reliable, so that it is not cached.
+    return spec.but(code=replace(spec.code, known=False)), pack(spec)
+
+
+def _refuse_unstored_globals(name: str, spec: NodeSpec, edits: list[str]) -> None:
+    """Raise `SchemaError` if a spec's parameters need a global that its stored code, from before `edits`, lacks."""
+    if missing_globals := newly_named_globals(spec):
+        text = f"{name}: its new parameters use {', '.join(missing_globals)}, which its stored code lacks"
+        fix = f"reload({spec.code.name}) first, which also proposes your edit of {', '.join(edits)}"
+        raise error_with_fix(SchemaError, text, rule="unstored-global", fix=fix)

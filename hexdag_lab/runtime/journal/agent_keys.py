@@ -82,6 +82,25 @@ def admitted(message: Signable, now: float) -> Signable | Refused:
     return expired(proof, now) or message
 
 
+def _with_renewal(state: RunState, message: Signable) -> RunState:
+    """Return the state with the renewal of an expired proposal, if the message is a ballot that opens such a renewal.
+
+    The renewal does not exist yet. It is worked out as the leader will, so that the signature can cover it."""
+    if not isinstance(message, ms.CastBallot) or not message.renews:
+        return state
+    renewal = proposal_renewal.renewal(state, message.renews, max(message.at, state.at))
+    return state if isinstance(renewal, Refused) else proposal_renewal.with_renewal(state, renewal)
+
+
+def _has_unknown_subject(state: RunState, message: Signable) -> bool:
+    """Whether the run lacks the proposal or question that a message is about, which its signature has to cover."""
+    if isinstance(message, ms.TryOut) and message.own_change is not None:  # this trial needs no proposal
+        return False
+    if isinstance(message, ms.CastBallot | ms.TryOut):
+        return message.proposal not in state.proposals
+    return isinstance(message, ms.AnswerQuestion) and message.question not in state.questions
+
+
 class Keys:
     """The secret keys of this process. `folder`: the folder of their files, or None to keep them only in memory."""
 
@@ -124,31 +143,22 @@ class Keys:
         return None if secret is None else public_half(secret)
 
     def signed(self, state: RunState, message: ms.Message) -> ms.Message:
-        """Sign a ballot, an answer or a proposal, if this process has the key of its agent.
+        """Return a ballot, an answer or a proposal with its sender's signature, if this process has the sender's key.
 
-        Other messages, and those that are already signed, are returned unchanged. The core refuses messages without a
-        required signature. Raises `SchemaError` if the reason is not valid Unicode."""
-        if not isinstance(message, Signable) or message.proof is not None:
+        Any other message is returned unchanged, and the core refuses it if it needs a signature. Raises `SchemaError`
+        if the reason is not valid Unicode."""
+        if not isinstance(message, Signable) or message.proof is not None:  # it needs no signature, or has one
             return message
-        seat = state.seats.get(message.by)
-        if seat is None or not seat.key or self._public(message.by) != seat.key:
+        member = state.seats.get(message.by)
+        if member is None or not member.key or self._public(message.by) != member.key:
             return message
-        # A ballot on an expired proposal is for its renewal, which does not exist yet. Work the renewal out as the
-        # leader will, so that the signature can cover it.
-        if isinstance(message, ms.CastBallot) and message.renews:
-            new = proposal_renewal.renewal(state, message.renews, max(message.at, state.at))
-            state = state if isinstance(new, Refused) else proposal_renewal.with_renewal(state, new)
-        # A signature covers the proposal or question, so an unknown one cannot be signed. A trial that brings its own
-        # change needs no proposal.
-        is_own = isinstance(message, ms.TryOut) and message.own_change is not None
-        if isinstance(message, ms.CastBallot | ms.TryOut) and message.proposal not in state.proposals and not is_own:
-            return message
-        if isinstance(message, ms.AnswerQuestion) and message.question not in state.questions:
+        state = _with_renewal(state, message)
+        if _has_unknown_subject(state, message):
             return message
         # Each signature has a higher counter than the last, so that none can be used twice.
         counter = self._next_counter(message.by, state.counters.get(message.by, 0))
-        expires = int(max(time.time(), state.at)) + LIFETIME  # by the time of the run, if the clock was set back
-        text = canonical_text({**claims(state, message), "counter": counter, "expires": expires})
+        now = max(time.time(), state.at)  # the run's time is ahead if the clock was set back
+        text = canonical_text({**claims(state, message), "counter": counter, "expires": int(now) + LIFETIME})
         return replace(message, proof=sign(self._secrets[message.by], text))
 
     def _next_counter(self, agent: str, counted: int) -> int:

@@ -38,12 +38,37 @@ _log = logging.getLogger(__name__)
 def admit(
     message: ms.Message, item: InboxItem, state: RunState, shipping: Shipping, keys: Keys
 ) -> ms.Message | Refused:
-    """Return a message as the core is to see it, or the `Refused` that its sender gets.
+    """Return a message as the core is to see it, or the `Refused` that its sender gets. Bad fields raise `SchemaError`.
 
-    The core is pure and has no keys, so three things happen here. The fields' types are checked, which may raise
-    `SchemaError`. Workers' values and code are signed with the lab's key, without which they would not be loaded later.
-    A member's message from this process is signed if the member's key is here, and any other signature is verified.
+    The core is pure and has no keys, so all signing happens here. A worker's values and code are *sealed*: signed with
+    the lab's key, without which nobody would load them later. A member's message gets the member's signature if it
+    comes from this process, and any other signature is verified.
     """
+    message = _check_fields(message)
+    _load_policy_classes(message, shipping)
+    match message:
+        # A study's results stay unsealed, because nobody has approved the code that has made them.
+        case ms.Succeeded() | ms.ResultKept() if state.study is None:
+            sealed_result = shipping.seal(message.result)
+            return message if sealed_result is message.result else replace(message, result=sealed_result)
+        # Add the lines of source to a traceback. Not in a study, whose sandboxed code could name any file to be read.
+        case ms.Failed() if state.study is None:
+            return replace(message, failure=replace(message.failure, trace=with_sources(message.failure.trace)))
+        case ms.Suspended() | ms.Checkpointed() if message.saved is not None:  # it has a checkpoint's state
+            return replace(message, saved=shipping.seal(message.saved))
+        # It may have results of tool calls, or of a map's items.
+        case ms.CallsReported() if message.report.steps.ends or message.report.of_map is not None:
+            return replace(message, report=_sealed_report(message.report, shipping))
+        case ms.Propose() if item.reply is None and not item.command:  # from one of the lab's own workers
+            sealed_change = shipping.sign(message.changeset)
+            return _sign_or_verify(replace(message, changeset=sealed_change), state, item, keys)
+        case _ if isinstance(message, Signable):
+            return _sign_or_verify(message, state, item, keys)
+    return message
+
+
+def _check_fields(message: ms.Message) -> ms.Message:
+    """Return the message, or raise `SchemaError` if a field has a wrong type or an impossible value."""
     message = checked(message)
     if not 0 <= message.at < LATEST:
         raise SchemaError(f"{type(message).__name__}.at must be a time in unix seconds, not {message.at}")
@@ -51,28 +76,15 @@ def admit(
     # for a safe point forever, so an infinite `grace` is kept from the check.
     if isinstance(message, ms.Propose) and isinstance(move := message.steers, Move):
         checked(replace(move, grace=0.0) if move.grace == inf else move)
-    # A policy may have classes of the user's own. `know` loads their stored code, so that the core can count votes.
+    return message
+
+
+def _load_policy_classes(message: ms.Message, shipping: Shipping) -> None:
+    """Load the user's own classes in the policies that a message brings, so that the core can count votes."""
     if isinstance(message, ms.Propose) and isinstance(rules := message.steers, NewRules):
         shipping.know(rules.policy, rules.tool_policy)
-    match message:
-        case ms.StartRun():
-            shipping.know(message.policy, message.tool_policy)
-        # A study's results stay unsigned, because nobody has approved the code that has made them.
-        case ms.Succeeded() | ms.ResultKept() if state.study is None:
-            sealed_result = shipping.seal(message.result)
-            return message if sealed_result is message.result else replace(message, result=sealed_result)
-        # Add the lines of source to a traceback. Not in a study, whose sandboxed code could name any file to be read.
-        case ms.Failed() if state.study is None:
-            return replace(message, failure=replace(message.failure, trace=with_sources(message.failure.trace)))
-        case ms.Suspended() | ms.Checkpointed() if message.saved is not None:
-            return replace(message, saved=shipping.seal(message.saved))
-        case ms.CallsReported() if message.report.steps.ends or message.report.of_map is not None:
-            return replace(message, report=_sealed_report(message.report, shipping))
-        case ms.Propose() if item.reply is None and not item.command:  # from one of the lab's own workers
-            return _signed(replace(message, changeset=shipping.sign(message.changeset)), state, item, keys)
-        case _ if isinstance(message, Signable):
-            return _signed(message, state, item, keys)
-    return message
+    elif isinstance(message, ms.StartRun):
+        shipping.know(message.policy, message.tool_policy)
 
 
 def _sealed_report(report: CallReport, shipping: Shipping) -> CallReport:
@@ -89,8 +101,8 @@ def _sealed(end: StepEnd, shipping: Shipping) -> StepEnd:
     return replace(end, outcome=replace(end.outcome, value=shipping.seal(end.outcome.value)))
 
 
-def _signed(message: Signable, state: RunState, item: InboxItem, keys: Keys) -> ms.Message | Refused:
-    """The message as its agent has signed it: here, if it comes from here, or where it comes from."""
+def _sign_or_verify(message: Signable, state: RunState, item: InboxItem, keys: Keys) -> ms.Message | Refused:
+    """Sign a message of this process with its member's key. Verify the signature of any other message."""
     try:
         ours = message if item.command else keys.signed(state, message)
     except SchemaError as error:
@@ -111,10 +123,10 @@ class ProposedCode:
         self._store, self._begin, self._put_back = store, begin, put_back
         self._waiting: dict[str, list[InboxItem]] = {}
 
-    def passed(self, items: list[InboxItem]) -> list[InboxItem]:
+    def let_through(self, items: list[InboxItem]) -> list[InboxItem]:
         """Return the items that can be decided now, and start to store each blob of code that a worker has sent.
 
-        The later reports of that run wait until the blob is stored, because they may refer to it.
+        A run's later reports may refer to such a blob, so they are held back until it is stored.
         """
         ready_items = []
         for item in items:
@@ -122,12 +134,12 @@ class ProposedCode:
                 self._waiting[item.run].append(item)
             elif isinstance(item.message, CodeBlob):
                 self._waiting[item.run] = []
-                self._begin(self._stored(item.run, item.message))
+                self._begin(self._store_and_release(item.run, item.message))
             else:
                 ready_items.append(item)
         return ready_items
 
-    async def _stored(self, run: str, code: CodeBlob) -> None:
+    async def _store_and_release(self, run: str, code: CodeBlob) -> None:
         try:
             await asyncio.to_thread(self._store, code.data)
         except Exception:  # the proposal is decided anyway, and its nodes fail if their code cannot be read

@@ -35,29 +35,33 @@ MOST_BYTES = 60_000  #: that every store takes under one key
 
 
 class Batch:
-    """The decisions of one step over the states of all runs. `least`: the earliest time for the events of a run."""
+    """The decisions of one step, for all runs. `states` has the runs before the step, and is not changed.
+
+    The other arguments give the pure core what it cannot know. `earliest_time` returns the earliest time for a run's
+    next event, `sign` signs a value with the lab's key, and `takes_params` says whether an operation of the catalog
+    accepts a node's parameters.
+    """
 
     def __init__(
         self,
         states: dict[str, RunState],
-        least: Callable[[str, RunState], float] = lambda run, state: 0.0,
+        earliest_time: Callable[[str, RunState], float] = lambda run, state: 0.0,
         sign: Sign = unsigned,
-        takes: TakesParams = without_catalog,
+        takes_params: TakesParams = without_catalog,
     ) -> None:
-        # `states` has the runs before the batch. `least`, `sign` and `takes` are passed on to each `Step` of the core.
-        self._before, self._least, self._sign = states, least, sign
-        self._takes = takes
+        self._before = states
+        self._earliest_time, self._sign, self._takes_params = earliest_time, sign, takes_params
         self.sent: list[InboxItem] = []  #: messages from one run to another, which are not decided yet
         self.states: dict[str, RunState] = {}  #: run -> its state after the batch, if it has events
         self.touched: dict[str, None] = {}  #: the runs that still need a `Dispatch`, as an ordered set
         self.started: list[str] = []  #: the runs that this batch starts
-        self.events: dict[str, list[AnyEvent]] = {}
+        self.events: dict[str, list[AnyEvent]] = {}  #: run -> its new events
         self.rows: dict[str, list[bytes]] = {}  #: `events`, encoded for the journal
         self.links: dict[str, hash_chain.Link] = {}  #: run -> the new end of its hash chain
-        self._effects: dict[str, list[ef.Effect]] = {}
-        self._forget: dict[str, list[tuple[str, int]]] = {}
-        self.replies: list[tuple[InboxItem, Any]] = []
-        self.found: dict[str, bytes | None] = {}  #: new entries of the cache of results
+        self._effects: dict[str, list[ef.Effect]] = {}  # run -> what is to be done after the commit
+        self._forget: dict[str, list[tuple[str, int]]] = {}  # run -> the attempts whose results the pool may drop
+        self.replies: list[tuple[InboxItem, Any]] = []  #: commands with their answers
+        self.cache_entries: dict[str, bytes | None] = {}  #: new entries of the cache of results
         self.offset = 0  #: how far the store's stream of commands has been decided
 
     def state(self, run: str) -> RunState:
@@ -67,8 +71,9 @@ class Batch:
     def apply(self, run: str, message: Message, item: InboxItem | None) -> None:
         """Decide a message, and add its events and effects to the batch. `item` gets the reply after the commit."""
         old_state = self.state(run)
-        state, events, effects = apply(old_state, message, self._least(run, old_state), self._sign, self._takes)
-        rows = [dumps(event) for event in events]  # a message whose events cannot be written counts as not decided
+        earliest_time = self._earliest_time(run, old_state)
+        state, events, effects = apply(old_state, message, earliest_time, self._sign, self._takes_params)
+        rows = [dumps(event) for event in events]  # first, so that the batch is unchanged if this raises
         if not old_state.started and state.started:
             self.started.append(run)
         if events:
@@ -77,8 +82,8 @@ class Batch:
             self.rows.setdefault(run, []).extend(rows)
         if state.started:
             self.touched[run] = None
-        # Replies, messages to other runs and entries of the cache are part of the batch. The other effects are carried
-        # out after its commit, with all of a run's `Forget`s as one.
+        # Sort the effects. Replies, messages to other runs and new entries of the cache (`Index`) belong to the commit.
+        # The others are carried out after it, with all of a run's `Forget`s as one.
         for effect in effects:
             if isinstance(effect, ef.Reply):
                 if item is not None:
@@ -86,7 +91,8 @@ class Batch:
             elif isinstance(effect, ef.Send):
                 self.sent.append(InboxItem(effect.run, effect.message))
             elif isinstance(effect, ef.Index):
-                self.found |= cache.entries(run, state.versions[0].at, effect)
+                run_start_time = state.versions[0].at
+                self.cache_entries |= cache.entries(run, run_start_time, effect)
             elif isinstance(effect, ef.Forget):
                 self._forget.setdefault(run, []).extend(effect.attempts)
             else:
@@ -102,34 +108,40 @@ class Batch:
     ) -> tuple[dict[str, bytes | None], dict[str, list[bytes]]]:
         """Return what the batch's commit writes: the values to put by key, and the rows to append by stream.
 
-        These are each run's events with their hash chain and summary, what later runs can learn from the run, and the
-        replies to other processes. `links` has the last link of each run's hash chain.
+        A run's journal has a hash chain, which shows if somebody changes it. `links` has the last link of each chain.
         """
         appends, puts = dict[str, list[bytes]](), dict[str, bytes | None]()
         for run, rows in self.rows.items():
-            link = self.links[run] = hash_chain.linked(links.get(run) or hash_chain.begin(run), rows)
-            head = hash_chain.signed_head(run, link, self.states[run].at, hmac_key)
-            appends |= {store_schema.journal(run): rows, store_schema.chain(run): [hash_chain.pack(link)]}
-            summary_row = {**summary(self.states[run]), "leader": leader, "head": hash_chain.packed_head(head)}
+            state = self.states[run]
+            last_link = links.get(run) or hash_chain.begin(run)
+            new_link = self.links[run] = hash_chain.linked(last_link, rows)
+            appends[store_schema.journal(run)] = rows
+            appends[store_schema.chain(run)] = [hash_chain.pack(new_link)]
+            # The run's summary has the signed end of its chain.
+            head = hash_chain.signed_head(run, new_link, state.at, hmac_key)
+            summary_row = {**summary(state), "leader": leader, "head": hash_chain.packed_head(head)}
             puts[store_schema.summary(run)] = json.dumps(summary_row).encode()
-        # For later runs: what the run has taught about its voters, the trust that agents have earned on calls of tools,
-        # and the run's latest actions.
-        for run, events in self.events.items():
-            if any(isinstance(event, ENDS) for event in events) and self.states[run].resting:
-                puts[store_schema.lessons(run)] = _lessons(self.states[run])
-            if (tool_credits := _credits(self.states[run])) and tool_credits != _credits(
-                self._before.get(run) or RunState()
-            ):
-                puts[store_schema.tool_credits(run)] = _latest_that_fit(tool_credits)
-            if (actions := self.states[run].steps.latest_actions) and _saves_actions(self.states[run], events):
-                puts[store_schema.actions(run)] = _latest_that_fit(actions)
-        puts |= self.found
+        for run in self.events:
+            puts |= self._records_for_later_runs(run)
+        puts |= self.cache_entries
         if self.started:
             appends[store_schema.RUNS] = [run.encode() for run in self.started]
         for item, value in self.replies:
-            if item.command:
+            if item.command:  # it came from another process, which reads the answer from the store
                 puts[store_schema.reply_key(item.command)] = store_schema.pack_reply(_plain(value))
         return puts, appends
+
+    def _records_for_later_runs(self, run: str) -> dict[str, bytes]:
+        """Return, by key, how a run's votes turned out, the trust earned on its tool calls, and its latest actions."""
+        state, events, records = self.states[run], self.events[run], {}
+        if any(isinstance(event, ENDS) for event in events) and state.resting:
+            records[store_schema.lessons(run)] = _lessons(state)
+        tool_credits = _credits(state)
+        if tool_credits and tool_credits != _credits(self._before.get(run) or RunState()):
+            records[store_schema.tool_credits(run)] = _latest_that_fit(tool_credits)
+        if (actions := state.steps.latest_actions) and _saves_actions(state, events):
+            records[store_schema.actions(run)] = _latest_that_fit(actions)
+        return records
 
 
 def _saves_actions(state: RunState, events: list[AnyEvent]) -> bool:

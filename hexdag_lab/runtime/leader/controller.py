@@ -3,6 +3,10 @@
 A step takes all messages of the inbox, and makes one commit and one small graph for the pool. Nothing is done or shown
 before it is in the journal. If a commit is refused, another process leads, and this one stops leading. All decisions
 are made in the pure core.
+
+An *item* is a message with its run and its sender. A *tick* tells a run that something is due, such as a deadline. An
+*effect* is what the core asks for after a commit, such as to submit a task. A *notice* is a warning for the user. A
+*walker* is the attempt that takes a queue's cases through their stages. `desk` calls the agents of this process.
 """
 
 from __future__ import annotations
@@ -126,7 +130,7 @@ class Controller:
             lambda: load_catalog(self._store, self._shipping.key),
         )
         self.desk = AgentRunner(door, self._shipping)
-        self._sections = Locks(self._store, self._lead.owner, self.put)
+        self._locks = Locks(self._store, self._lead.owner, self.put)
         self._results = Results(self._pool, self._shipping, self._loop, self.feed)
         self._goals = GoalChecker(self._shipping, self._results, lambda: self._runs.live, self.command)
         cache = Cache(self._store, self._journal, self._shipping, self._site)
@@ -152,7 +156,7 @@ class Controller:
             await self._pool.close()
             await self._lead.give_back()
             raise
-        self._stepping = self._task(self._steps())
+        self._stepping = self._task(self._main_loop())
         self._task(self._stay_awake())
         self._task(self._consumer.consume())
         self._task(self._consumer.keep_clean())
@@ -292,7 +296,7 @@ class Controller:
             await self._pool.close()
         except Exception:  # a pool may raise anything
             _log.exception("the pool could not be closed")
-        await self._sections.close()
+        await self._locks.close()
         await self._lead.give_back()
         self._ended.set()
 
@@ -303,7 +307,7 @@ class Controller:
         self._inbox.put(InboxItem(run, message))
 
     def command(self, run: str, message: ms.Message | store_schema.LeaderRequest) -> Future[Any]:
-        """Send a command. The future gets the answer: a value or a `Refused`."""
+        """Put a command into the inbox, and return a future for its answer, which is a value or a `Refused`."""
         reply: Future[Any] = Future()
         self._unanswered.add(reply)
         reply.add_done_callback(self._unanswered.discard)
@@ -411,17 +415,17 @@ class Controller:
 
     # -- the loop
 
-    async def _steps(self) -> None:
+    async def _main_loop(self) -> None:
         """The main loop: handles batches of messages until the controller closes or fails."""
         while not self._closing:
             items = await self._next_items()
             if not items:
                 continue
             try:
-                await self._look_for_new_keys(items)
-                async with self._turn:
+                await self._look_for_new_keys(items)  # API keys, which a queue's next cases must get
+                async with self._turn:  # no run is deleted during a step
                     await self._step(items)
-            except (HexdagError, OSError) as error:
+            except (HexdagError, OSError) as error:  # as when the lead is lost, or the store has failed
                 return self.fail(error)
             except Exception as error:  # a bug: better an error for everybody than silence
                 _log.exception("the controller stops")
@@ -429,22 +433,24 @@ class Controller:
         return None
 
     async def _next_items(self) -> list[InboxItem]:
-        """Waits for the next batch: postponed messages, new ones from the inbox, and ticks that are due."""
-        postponed, self._postponed = self._postponed, []
-        if postponed:  # the store was full, so pause before the next try
+        """Wait for the items of the next step: postponed ones, new ones from the inbox, and the ticks that are due."""
+        postponed_items, self._postponed = self._postponed, []
+        if postponed_items:  # the store was full, so pause before the next try
             await asyncio.sleep(ROOM_INTERVAL)
-            items = self._inbox.drain()
+            new_items = self._inbox.drain()
         else:
-            items = await self._inbox.take(self._timers.until_due(self._runs.live))
+            new_items = await self._inbox.take(timeout=self._timers.until_due(self._runs.live))
         # If nobody waits for these reports, collect more for a moment, so that one commit has them all.
-        if self._unhurried(items):
-            items += await self._inbox.linger(BATCH_WINDOW, _is_progress)
-        ticks = [tick for tick in self._timers.ticks(self._runs.live) if not _has_tick(postponed, tick.run)]
-        # The time that this machine has slept does not count towards a study's limit. The study has to hear of it
-        # first, because a tick would find the old deadline passed, and end the study.
-        sleep_notices = self._sleep.take_news(self._runs.live)
-        # Some items are held back until their code is stored, or until jsonschema is imported to check them.
-        return sleep_notices + postponed + self._schemas.let_through(self._code.passed(items)) + ticks
+        if self._can_wait(new_items):
+            new_items += await self._inbox.linger(BATCH_WINDOW, _is_progress)
+        ticks = [tick for tick in self._timers.ticks(self._runs.live) if not _has_tick(postponed_items, tick.run)]
+        # If this machine has slept, a study's deadline moves. The study has to hear of that first, because a tick
+        # would find the old deadline passed, and end the study.
+        sleep_reports = self._sleep.take_news(self._runs.live)
+        # Hold back the items that need something slow first. They return to the inbox when that is done.
+        new_items = self._code.let_through(new_items)  # waits for proposed code to be stored
+        new_items = self._schemas.let_through(new_items)  # waits for jsonschema to be imported
+        return sleep_reports + postponed_items + new_items + ticks
 
     async def _look_for_new_keys(self, items: list[InboxItem]) -> None:
         """Call this before a step, so that a case that is added or approved after a new key never has the old one."""
@@ -462,7 +468,7 @@ class Controller:
             return replace(report, closing="new_key")
         return replace(report, closing="shrink") if self._cluster_adapts else report
 
-    def _unhurried(self, items: list[InboxItem]) -> bool:
+    def _can_wait(self, items: list[InboxItem]) -> bool:
         """Whether nobody waits for these messages: reports of runs whose workers have more tasks than slots. A few
         milliseconds later there are more such reports, and one commit has them all."""
         if not items or not all(map(_is_progress, items)):
@@ -476,27 +482,28 @@ class Controller:
         With an `error`, the messages are rejected with that error instead. A commit that fails has written nothing, so
         its messages can be decided again.
         """
-        batch = self._decided(self._runs.spread(items), error)
+        batch = self._decide_all(self._runs.spread(items), error)  # `spread` copies a message for all runs to each
         self._committing = batch.states
         try:
             await self._commit(batch)
-        except GuardFailed as failed:
+        except GuardFailed as failed_guard:
             # Another lab has taken a node's `exclusive=` lease, so that node's result must not count. Report the loss
             # first, and then decide the messages again.
-            await self._step([*self._lost_section(failed.key), *filter(_is_journaled, items)])
-        except StoreFull as full:
-            self._postpone(items, full)
-        except SchemaError as unfit:
-            if len(items) > 1:  # one of them cannot be journaled, as a graph that is too large: the others can
+            await self._step([*self._lost_lease_reports(failed_guard.key), *filter(_is_journaled, items)])
+        except StoreFull as store_full:
+            self._postpone(items, store_full)
+        except SchemaError as write_error:  # a message cannot be journaled, such as a graph that is too large
+            if len(items) > 1:  # take them one by one, so that only that message fails
                 for item in filter(_is_journaled, items):
                     await self._step([item])
-            elif error is None:
-                _log.warning("run %s: cannot journal a %s: %s", items[0].run, type(items[0].message).__name__, unfit)
-                await self._step(items, unfit)
-            else:
+            elif error is None:  # this is the message: take it again, to reject it
+                kind = type(items[0].message).__name__
+                _log.warning("run %s: cannot journal a %s: %s", items[0].run, kind, write_error)
+                await self._step(items, write_error)
+            else:  # not even its rejection can be journaled, so just tell the caller
                 settle(items[0].reply, error)
         else:
-            await self._done(batch)
+            await self._publish_and_act(batch)
 
     def _postpone(self, items: list[InboxItem], full: StoreFull) -> None:
         """Handles a full store: callers in this process get the error, and other messages are decided later."""
@@ -509,38 +516,45 @@ class Controller:
             is_answer = isinstance(item.message, Refused | int)
             settle(item.reply, item.message if is_answer else full)
 
-    async def _done(self, batch: Batch) -> None:
-        """After a commit: publishes the new states, starts the effects, and answers the callers."""
-        self._runs.update(batch.states)
-        self._committing = {}
-        for run in batch.started:
-            self._runs.forget_damaged(run)
-        for run, events in batch.events.items():
-            if self.on_commit is not None:
-                self.on_commit(self.feed(run).state, batch.state(run), events)
-            self.feed(run).publish(batch.state(run), events)
+    async def _publish_and_act(self, batch: Batch) -> None:
+        """After a commit: publish the new states, start the effects, answer the callers, and tell the agents."""
+        self._publish(batch)
         effects = batch.effects()
-        for run in {**effects, **batch.events}:
-            self._effects.begin(run, effects.get(run, ()), batch.state(run), batch.events.get(run, ()))
-            self._goals.follow(batch.state(run), self._task)
-        # Let quick effects finish before the callers get their answers.
-        await self._effects.queues.turns()
-        for item, value in batch.replies:
-            stops_nodes = any(isinstance(effect, ef.Recall | ef.Hold) for effect in effects.get(item.run, ()))
-            # A caller who stops nodes gets the answer only after the pool has stopped them.
-            if stops_nodes and self._effects.queues.busy(item.run):
-                self._effects.queues.add(item.run, partial(self._answer, item, value))
-            else:
-                self._answer(item, value)
+        for run in {**effects, **batch.events}:  # each run that has effects or events
+            state = batch.state(run)
+            self._effects.carry_out(run, effects.get(run, ()), state, batch.events.get(run, ()))
+            self._goals.follow(state, self._task)  # starts the run's `done_when` check, if one is due
+        await self._effects.queues.turns()  # lets quick effects finish before the callers get their answers
+        self._answer_callers(batch, effects)
         for run, events in batch.events.items():
             state = batch.state(run)
             if state.resting:
                 self._timers.end(run)
-            self.desk.saw(run, state.hooks, events)
-            self._sections.follow(run, state)
-            self._schemas.prepare(state, events)
+            self.desk.saw(run, state.hooks, events)  # shows the events to the agents that watch the run
+            self._locks.follow(run, state)  # takes and releases the leases of `exclusive=` nodes
+            self._schemas.prepare(state, events)  # imports jsonschema early, if an answer will need it
 
-    def _lost_section(self, key: str) -> list[InboxItem]:
+    def _publish(self, batch: Batch) -> None:
+        """Make the committed states the current ones, and show them and their events to this process's readers."""
+        self._runs.update(batch.states)
+        self._committing = {}
+        for run in batch.started:
+            self._runs.forget_damaged(run)  # a new run may have the id of a damaged or deleted one
+        for run, events in batch.events.items():
+            if self.on_commit is not None:
+                self.on_commit(self.feed(run).state, batch.state(run), events)
+            self.feed(run).publish(batch.state(run), events)
+
+    def _answer_callers(self, batch: Batch, effects: Mapping[str, Sequence[ef.Effect]]) -> None:
+        """Give each command its answer. A caller who stops nodes gets it only after the pool has stopped them."""
+        for item, value in batch.replies:
+            stops_nodes = any(isinstance(effect, ef.Recall | ef.Hold) for effect in effects.get(item.run, ()))
+            if stops_nodes and self._effects.queues.busy(item.run):
+                self._effects.queues.add(item.run, partial(self._answer, item, value))
+            else:
+                self._answer(item, value)
+
+    def _lost_lease_reports(self, key: str) -> list[InboxItem]:
         now = time.time()
         return [
             InboxItem(run, ms.LeaseLost(now, node, claim.seq))
@@ -548,20 +562,22 @@ class Controller:
             for node, claim in claims_of(state, key)
         ]
 
-    def _decided(self, items: list[InboxItem], error: SchemaError | None) -> Batch:
-        """Return a batch in which `items`, and the messages that they cause, are decided but not committed.
+    def _decide_all(self, items: list[InboxItem], error: SchemaError | None) -> Batch:
+        """Decide `items` and the messages that they cause, and return the decisions as a batch to commit.
 
-        Each run that got a message is then dispatched, so that it starts whatever has become ready. With an `error`,
-        every item fails with that error.
+        With an `error`, every item fails with that error instead.
         """
-        batch = Batch(self._runs.states, self._timers.least, self._shipping.seal, self.desk.catalog.takes)
+        batch = Batch(self._runs.states, self._timers.earliest_time, self._shipping.seal, self.desk.catalog.takes)
         for item in items:
-            if (failure := error or self._try_to_decide(batch, item)) is not None:
-                batch.replies.append((item, failure))
+            item_error = error or self._try_to_decide(batch, item)
+            if item_error is not None:
+                batch.replies.append((item, item_error))
                 # Report a failure in the message's place, or the run would wait forever for that attempt or agent.
-                if (substitute_message := substitute(item.message, failure)) is not None:
-                    self._try_to_decide(batch, InboxItem(item.run, substitute_message))
-            batch.offset = max(batch.offset, item.offset)
+                if (failure_report := substitute(item.message, item_error)) is not None:
+                    self._try_to_decide(batch, InboxItem(item.run, failure_report))
+            batch.offset = max(batch.offset, item.offset)  # how far other processes' commands are decided
+        # Deliver what runs have sent to each other. Then dispatch each run that got a message, so that it starts the
+        # nodes that have become ready. A dispatch may send further messages, so repeat both until nothing is left.
         while batch.sent or batch.touched:
             while batch.sent:
                 self._try_to_decide(batch, batch.sent.pop(0))
@@ -583,21 +599,21 @@ class Controller:
         try:
             self._decide(batch, item)
         except Exception as error:
-            if not isinstance(error, SchemaError) or item.reply is None:  # a caller gets the error itself
+            is_callers_mistake = isinstance(error, SchemaError) and item.reply is not None
+            if not is_callers_mistake:  # a caller gets its own mistake as the answer, so that is not logged
                 _log.exception("a message could not be decided: %s", type(item.message).__name__)
             return error
         return None
 
     def _decide(self, batch: Batch, item: InboxItem) -> None:
-        """Routes one item of the inbox: to the log, to a background task, or into the state machine."""
+        """Route one item of the inbox: to the run's log or notices, to a background task, or into the core."""
         message = item.message
         match message:
-            case Note() | Notes():
+            case Note() | Notes():  # a node's output or progress
                 self.feed(item.run).note(message)
-                return
             case RunNotice():
                 self._surroundings.add(item.run, message)
-                return
+            # Requests that take time run as background tasks, which put their answers into the inbox.
             case (
                 store_schema.Fetch()
                 | store_schema.Drain()
@@ -606,74 +622,64 @@ class Controller:
                 | store_schema.NeedSandbox()
             ):
                 self._task(serve(item, self._pool, self._results, self._inbox.put, self._tell_health))
-                return
             case store_schema.ContinueRun():
                 self._task(self._loader.adopt_as_asked(item, message, self._lead.owner))
-                return
             case store_schema.PruneRun() | store_schema.DeleteRun():
                 self._task(self._free_disk(item, message))
-                return
-            case Refused() | int():  # a background task's answer to one of those requests
+            case Refused() | int():  # the answer of such a task
                 batch.replies.append((item, message))
-                return
-        message = admit(message, item, batch.state(item.run), self._shipping, self._keys)
+            case _:
+                self._decide_in_core(batch, item, message)
+
+    def _decide_in_core(self, batch: Batch, item: InboxItem, received: ms.Message) -> None:
+        """Check a message, and let the run's state machine decide it."""
+        run = item.run
+        message = admit(received, item, batch.state(run), self._shipping, self._keys)
         if isinstance(message, Refused):
             batch.replies.append((item, message))
             return
-        # The answer to a report on model calls also tells the attempt whether to end, and how fast it may call. Only
-        # this process knows both, so they are added to the message for the core.
         if isinstance(message, ms.CallsReported):
-            if self._is_winding_down or _is_of_walker(message):
-                message = self._with_closing(item.run, message)
-            record = batch.state(item.run).nodes.get(message.node)
-            is_map = record is not None and record.items.total is not None
-            is_real = AttemptKind.of(message.node, message.fence).is_real
-            if is_map or message.report.of_map or message.report.pace or not is_real:
-                message = self._paces.with_reply(message, time.monotonic())
-        # `offered` is the pool's latest capacity, which a run has to be told when it wakes or starts.
-        was_resting = batch.state(item.run).resting
-        batch.apply(item.run, message, item)
-        if was_resting and not batch.state(item.run).resting and self._runs.offered is not None:
-            batch.apply(item.run, self._runs.offered, None)  # a resting run gets no news of workers
+            message = self._with_closing_and_pace(run, batch.state(run), message)
+        was_resting = batch.state(run).resting
+        batch.apply(run, message, item)
+        # Only live runs hear when the pool's capacity changes. So a run gets the latest one when it wakes or starts.
+        capacity = self._runs.offered
+        if was_resting and not batch.state(run).resting and capacity is not None:
+            batch.apply(run, capacity, None)
+        if isinstance(message, ms.StartRun | ms.StartStudy) and capacity is not None:
+            batch.apply(run, capacity, None)
+        # Nobody waits for a reply to an agent's answer from another process. One is stored all the same, so that the
+        # next leader does not decide that answer again.
         if item.command and isinstance(message, ms.ANSWERS):
-            batch.replies.append((item, True))  # nobody waits for it, but the next leader must not decide it again
-        if isinstance(message, ms.StartRun | ms.StartStudy) and self._runs.offered is not None:
-            batch.apply(item.run, self._runs.offered, None)
+            batch.replies.append((item, True))
+
+    def _with_closing_and_pace(self, run: str, state: RunState, report: ms.CallsReported) -> ms.CallsReported:
+        """Add to an attempt's report on its calls whether the attempt should end, and how fast it may call models.
+
+        The core puts both into its answer to the attempt, but only this process knows them.
+        """
+        if self._is_winding_down or _is_of_walker(report):
+            report = self._with_closing(run, report)
+        record = state.nodes.get(report.node)
+        is_map = record is not None and record.items.total is not None
+        is_real = AttemptKind.of(report.node, report.fence).is_real
+        if is_map or report.report.of_map or report.report.pace or not is_real:
+            report = self._paces.with_reply(report, time.monotonic())
+        return report
 
     async def _commit(self, batch: Batch) -> None:
-        """Writes a batch's events, replies and notices to the store in one fenced commit."""
-        try:
-            puts, appends = batch.writes(self._lead.owner, self._runs.links, self._shipping.key)
-            for key in (*puts, *appends):
-                key.encode()  # no store takes a lone surrogate
-        except Exception as error:  # nothing is written yet, so only the messages of this step are affected
-            raise SchemaError(f"cannot write this to the journal: {type(error).__name__}: {error}") from error
-        # Record how far other processes' commands are decided, so that the next leader does not decide them again.
-        if batch.offset > self._consumer.offset:
-            puts[store_schema.OFFSET] = str(batch.offset).encode()
-        for run in batch.events:
-            state = batch.state(run)
-            events = batch.events[run]
-            for notice in (*sample_notices(state, events), *repeat_notices(state, events)):
-                self._surroundings.add(run, notice)
-            self._surroundings.write(run, puts)
-            if batch.state(run).resting:  # readers who see the end of a run also see its last output
-                self.feed(run).log.write(store_schema.log(run), puts)
+        """Write a batch's events, replies and notices to the store in one commit, if this process still leads."""
+        puts, appends = self._encode(batch)
         if not appends and not puts:
             return
-        # The result of a node that holds a lease counts only if no other lab has taken that lease since.
-        guards = dict[str, int]()
-        for run, nodes in results_of(batch.events).items():
-            if self.has(run):
-                guards |= self._sections.guards(run, self._runs.states[run], nodes)
         try:
-            await self._lead.commit(puts, appends, guards)
-        except JournalChanged as changed:
-            if changed.run in batch.started:  # only this start has to fail
-                raise SchemaError(f"run {changed.run} already exists in this store; choose another id") from None
+            await self._lead.commit(puts, appends, self._lease_guards(batch))
+        except JournalChanged as conflict:
+            if conflict.run in batch.started:  # the new run's id is taken. Only that start fails, not the leader
+                raise SchemaError(f"run {conflict.run} already exists in this store; choose another id") from None
             raise
         except StoreFull:
-            for run in batch.events:  # their notices and output belong into the next commit
+            for run in batch.events:  # mark the notices and the log as unwritten, so that the next commit has them
                 self._surroundings.write_again(run)
                 self.feed(run).log.kept = 0
             raise
@@ -681,7 +687,35 @@ class Controller:
             _log.warning("the store has room again, and runs have resumed")
         self._full = False
         self._consumer.offset = max(self._consumer.offset, batch.offset)
-        self._runs.links |= batch.links
+        self._runs.links |= batch.links  # the new ends of the journals' hash chains
+
+    def _encode(self, batch: Batch) -> tuple[dict[str, bytes | None], dict[str, list[bytes]]]:
+        """Return all that a batch's commit writes: the values to put by key, and the rows to append by stream."""
+        try:
+            puts, appends = batch.writes(self._lead.owner, self._runs.links, self._shipping.key)
+            for key in (*puts, *appends):
+                key.encode()  # raises for a lone surrogate, which no store takes
+        except Exception as error:  # nothing is written yet, so only the messages of this step are affected
+            raise SchemaError(f"cannot write this to the journal: {type(error).__name__}: {error}") from error
+        # Record how far other processes' commands are decided, so that the next leader does not decide them again.
+        if batch.offset > self._consumer.offset:
+            puts[store_schema.OFFSET] = str(batch.offset).encode()
+        for run, events in batch.events.items():
+            state = batch.state(run)
+            for notice in (*sample_notices(state, events), *repeat_notices(state, events)):
+                self._surroundings.add(run, notice)
+            self._surroundings.write(run, puts)  # the run's new notices
+            if state.resting:  # readers who see the end of a run also see its last output
+                self.feed(run).log.write(store_schema.log(run), puts)
+        return puts, appends
+
+    def _lease_guards(self, batch: Batch) -> dict[str, int]:
+        """Return guards that fail the commit if another lab has taken the `exclusive=` lease behind a result."""
+        guards = dict[str, int]()
+        for run, nodes in results_of(batch.events).items():
+            if self.has(run):
+                guards |= self._locks.guards(run, self._runs.states[run], nodes)
+        return guards
 
     def _answer(self, item: InboxItem, value: Any) -> None:
         settle(item.reply, value)

@@ -3,6 +3,9 @@
 Effects run beside the controller's loop, so that a slow one delays no other run. A failed effect stops nothing: if the
 pool does not accept an attempt, it is reported as lost; if its code or inputs are not allowed, as failed. Other errors
 are logged.
+
+An *effect* is what the pure core asks for, such as to submit tasks or to ask an agent for its vote. The *desk* calls
+the agents. A run's *surroundings* are the directory, variables and settings that its workers take over from the user.
 """
 
 from __future__ import annotations
@@ -67,38 +70,50 @@ class EffectHandlers:
         self._copies = ReplacedCopies()
         self.queues = RunQueues()  #: a slow pool, cache or blob store delays only the run that needs it
 
-    def begin(self, run: str, effects: Sequence[ef.Effect], state: RunState, events: Iterable[AnyEvent]) -> None:
-        """Start the effects of a committed step. Agents are asked at once; the pool's work is queued in order.
+    def carry_out(self, run: str, effects: Sequence[ef.Effect], state: RunState, events: Iterable[AnyEvent]) -> None:
+        """Start the effects of a committed step, and the clean-up that its new `state` and its `events` allow.
 
-        `state` and `events` show which results the pool no longer needs to hold.
+        This returns at once. The work is queued, and is done in order for each run.
         """
-        self._surroundings.follow(run, state)
-        # Delete the stored copies of a source's earlier polls before the next poll is submitted. That poll may store
-        # the same bytes under the same name, and a later deletion would remove its copy.
+        self._surroundings.follow(run, state)  # `_submit` looks a queue's versions up in this state
+        self._delete_replaced_polls(run, state)
+        for effect in effects:
+            self._start(run, effect, state)
+        if state.resting and events:  # the run has just come to rest, or has changed while it rests
+            self.queues.add(run, partial(self._end, run, state))
+        else:
+            self._forget_stored_results(run, state, events)
+
+    def _delete_replaced_polls(self, run: str, state: RunState) -> None:
+        """Delete the stored results of a queue's earlier polls of its source.
+
+        Call this before the next poll is submitted. That poll may store the same bytes under the same name, and a later
+        deletion would remove its result.
+        """
         if replaced_copies := self._copies.follow(run, state):
             self.queues.add(run, partial(delete_copies, self._shipping.blobs, replaced_copies))
-        for effect in effects:
-            if isinstance(effect, ef.AskVote):  # agents can vote while the pool is still busy
-                self._desk.ask(run, effect.proposal, effect.agent)
-            elif isinstance(effect, ef.AskAnswer):
-                self._desk.ask_answer(run, effect.question, effect.agent)
-            elif isinstance(effect, ef.AskReply):
-                self._desk.ask_reply(run, effect.turn, effect.agent)
-            elif isinstance(effect, ef.Submit) and any(task.is_in_test for task in effect.tasks):
-                self.queues.add(run, partial(self._submit_job, effect.tasks[0], state))
-            else:
-                self.queues.add(run, partial(self._perform, run, effect))
-        if state.resting and events:
-            self.queues.add(run, partial(self._end, run, state))
-        # These results have reached the store, so the pool can drop them from its memory.
-        elif stored_nodes := [event.node for event in events if isinstance(event, NodeKept)]:
-            attempts = [
-                (name, record.fence)
-                for name in stored_nodes
-                if (record := state.nodes.get(name)) and _kept_elsewhere(record)
-            ]
-            if attempts:
-                self.queues.add(run, partial(self._perform, run, ef.Forget(tuple(attempts))))
+
+    def _start(self, run: str, effect: ef.Effect, state: RunState) -> None:
+        """Ask an agent at once, so that it need not wait for a busy pool. Queue any other effect."""
+        if isinstance(effect, ef.AskVote):
+            self._desk.ask(run, effect.proposal, effect.agent)
+        elif isinstance(effect, ef.AskAnswer):
+            self._desk.ask_answer(run, effect.question, effect.agent)
+        elif isinstance(effect, ef.AskReply):
+            self._desk.ask_reply(run, effect.turn, effect.agent)
+        elif isinstance(effect, ef.Submit) and any(task.is_in_test for task in effect.tasks):
+            self.queues.add(run, partial(self._submit_test, effect.tasks[0], state))
+        else:
+            self.queues.add(run, partial(self._perform, run, effect))
+
+    def _forget_stored_results(self, run: str, state: RunState, events: Iterable[AnyEvent]) -> None:
+        """Let the pool drop from its memory the results that have just reached the store."""
+        attempts = []
+        for event in events:
+            if isinstance(event, NodeKept) and (record := state.nodes.get(event.node)) and _kept_elsewhere(record):
+                attempts.append((event.node, record.fence))
+        if attempts:
+            self.queues.add(run, partial(self._perform, run, ef.Forget(tuple(attempts))))
 
     def release(self, run: str) -> None:
         """Let the pool delete all data of a deleted run."""
@@ -110,35 +125,39 @@ class EffectHandlers:
         """Carries out one effect, mostly by calling the pool. An error is logged, not raised."""
         try:
             match effect:
-                case ef.Publish():
+                case ef.Publish():  # a new version of the graph
                     await self._pool.publish(run, effect.version, effect.change)
                 case ef.Submit():
                     await self._submit(run, effect.tasks)
                 case ef.Recall():
                     await self._pool.withdraw(run, effect.attempts)
-                case ef.Hold():
+                case ef.Hold():  # takes back those of the attempts that have not begun
                     await self._pool.hold(run, effect.attempts)
-                # Workers unpickle the recorded values that an answer brings, so their signatures are checked first.
-                case ef.Answer(content=Grants() as grants) if grants.earlier:
-                    earlier_records = [await self._checked_earlier(record) for record in grants.earlier]
-                    await self._pool.answer(run, effect._replace(content=Grants(earlier=tuple(earlier_records))))
-                case ef.Answer(content=Grants() as grants) if grants.steps or isinstance(grants.items, CaseLeases):
-                    checked_grants = grants._replace(steps=tuple(map(self._checked_grant, grants.steps)))
-                    if isinstance(leases := grants.items, CaseLeases):
-                        checked_grants = checked_grants._replace(
-                            items=leases._replace(new=tuple(map(self._checked_case, leases.new)))
-                        )
-                    await self._pool.answer(run, effect._replace(content=checked_grants))
-                case ef.Answer():
-                    await self._pool.answer(run, effect)
+                case ef.Answer():  # to an attempt that waits for the lab
+                    await self._pool.answer(run, await self._checked_answer(effect))
                 case ef.Forget():
                     await self._pool.forget(run, effect.attempts)
-                case ef.Discard():
+                case ef.Discard():  # the blobs of a study that has ended
                     await self._free(run, effect.blobs)
-                case ef.LookUp():
+                case ef.LookUp():  # in the cache of earlier results
                     await self._look_up(run, effect)
         except Exception:  # a pool may raise anything
             _log.exception("run %s: %s could not be done", run, type(effect).__name__)
+
+    async def _checked_answer(self, answer: ef.Answer) -> ef.Answer:
+        """Check the signatures of the recorded values that an answer brings, because the worker will unpickle them."""
+        grants = answer.content
+        if not isinstance(grants, Grants):
+            return answer
+        if grants.earlier:
+            earlier_records = [await self._checked_earlier(record) for record in grants.earlier]
+            return answer._replace(content=Grants(earlier=tuple(earlier_records)))
+        if not grants.steps and not isinstance(grants.items, CaseLeases):
+            return answer
+        grants = grants._replace(steps=tuple(map(self._checked_grant, grants.steps)))
+        if isinstance(leases := grants.items, CaseLeases):
+            grants = grants._replace(items=leases._replace(new=tuple(map(self._checked_case, leases.new))))
+        return answer._replace(content=grants)
 
     def _checked_grant(self, grant: StepGrant) -> StepGrant:
         """A worker unpickles the result of a tool, so that has to carry the lab's key."""
@@ -187,7 +206,8 @@ class EffectHandlers:
         )
         self._put(run, ms.LookedUp(time.time(), tuple(found)))
 
-    async def _submit_job(self, task: Task, state: RunState) -> None:
+    async def _submit_test(self, task: Task, state: RunState) -> None:
+        """Submit a task that tests a proposal on past cases, with the recordings of those cases."""
         try:
             await self._submit(
                 task.run, [await asyncio.to_thread(recordings.with_recordings, task, state, self._shipping)]
@@ -196,47 +216,45 @@ class EffectHandlers:
             self._put(task.run, ms.Failed(time.time(), task.node, task.fence, 0.0, failure_of(error)))
 
     async def _submit(self, run: str, tasks: Iterable[Task]) -> None:
-        """Hand tasks to the pool, with the settings of their run. If that fails, report the attempts as lost."""
-        ready_tasks = list(tasks)
+        """Hand tasks to the pool, with the surroundings of their run. If that fails, report the attempts as lost."""
+        open_tasks = list(tasks)  # those that have no report yet
         try:
             await self._surroundings.update(run)
-            # The project's folder may have moved since the code was stored. `_fit` fails a task whose code or inputs
-            # are unsigned or missing, and leaves it out.
-            placed_tasks = [self._surroundings.with_moved_code(task)._replace(site=self._site) for task in ready_tasks]
-            ready_tasks = [
-                ready_task for task in placed_tasks if (ready_task := await self._fit(run, task)) is not None
-            ]
-            # A queue's task runs with the settings that were stored with its version.
-            await self._surroundings.pin(run, ready_tasks, self._shipping.code)
-            await self._pool.submit(ready_tasks, self._shipping.code)
+            # The project's folder may have moved since the code was stored. `site` tells workers where the lab is.
+            placed_tasks = [self._surroundings.with_moved_code(task)._replace(site=self._site) for task in open_tasks]
+            prepared_tasks = [await self._prepare_or_fail(run, task) for task in placed_tasks]
+            open_tasks = [task for task in prepared_tasks if task is not None]
+            # A queue's task runs with the surroundings that were stored with its version.
+            await self._surroundings.pin(run, open_tasks, self._shipping.code)
+            await self._pool.submit(open_tasks, self._shipping.code)
         except Exception as error:  # a pool may raise anything
-            _log.exception("run %s: the pool did not take %s attempts", run, len(ready_tasks))
-            for task in ready_tasks:
+            _log.exception("run %s: the pool did not take %s attempts", run, len(open_tasks))
+            for task in open_tasks:
                 why = f"the pool did not take it: {error}"
                 self._put(run, ms.Lost(time.time(), task.node, task.fence, why))
 
-    async def _fit(self, run: str, task: Task) -> Task | None:
-        """The attempt, if its code and inputs carry the lab's key and are available. Otherwise it has failed."""
+    async def _prepare_or_fail(self, run: str, task: Task) -> Task | None:
+        """Return the prepared task. If its code or inputs are unsigned or missing, report that, and return None."""
         try:
-            return await self._with_code(task)
+            return await self._prepare(task)
         except HexdagError as error:
             self._put(run, ms.Failed(time.time(), task.node, task.fence, 0.0, failure_of(error)))
             return None
 
-    async def _with_code(self, task: Task) -> Task:
-        """Check a task's signatures, and return the task with its code at hand, so that the pool can send it.
-
-        A node that an agent runs gets that agent's function. A queue's task also gets the code of each stage.
-        """
+    async def _prepare(self, task: Task) -> Task:
+        """Check a task's signatures, read its code into memory, and return the task as the pool is to get it."""
         self._shipping.check(task)
+        # The pool asks for the code on this event loop, which must not wait for the blob store then.
         if not self._shipping.at_hand(task.code):
             await asyncio.to_thread(self._shipping.code, task.code)
-        if task.runs is not None:
-            code = await asyncio.to_thread(self._shipping.given, task.code, task.runs)
-            return task._replace(code=code, runs=None)
+        agent_code = task.runs
+        if agent_code is not None:  # the node is assigned to an agent, whose function runs in place of the node's
+            combined_code = await asyncio.to_thread(self._shipping.given, task.code, agent_code)
+            return task._replace(code=combined_code, runs=None)
         if not task.stages:
             return task
-        stages = [stage._replace(task=await self._with_code(stage.task)) for stage in task.stages]
+        # A queue's task takes cases through several stages, so it carries the code of each.
+        stages = [stage._replace(task=await self._prepare(stage.task)) for stage in task.stages]
         codes = tuple(self._shipping.code(stage.task.code) for stage in stages)
         return task._replace(stages=tuple(stages), stage_codes=codes)
 

@@ -37,7 +37,7 @@ class Inbox:
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop
         self._items: deque[InboxItem] = deque()
-        self._there = asyncio.Event()
+        self._wakeup = asyncio.Event()
         self._woken = False  # since the last time that there was nothing: each wake costs the loop a system call
         self._patient: Callable[[InboxItem], bool] = _none  # which items can wait: while the loop lingers, some
 
@@ -54,32 +54,32 @@ class Inbox:
 
     def wake(self) -> None:
         """Make a waiting `take` return, even without items. Any thread may call this."""
-        self._woken = True
-        if asyncio._get_running_loop() is self._loop:
-            self._loop.call_soon(self._there.set)  # not at once, or the next `take` would clear it
+        self._woken = True  # further calls of `put` need not wake the loop again
+        if asyncio._get_running_loop() is self._loop:  # on the loop's own thread, which needs no system call to wake
+            self._loop.call_soon(self._wakeup.set)  # not at once, or a `take` that begins now would clear the event
             return
         with suppress(RuntimeError):  # the loop is closed, so nobody takes messages any more
-            self._loop.call_soon_threadsafe(self._there.set)
+            self._loop.call_soon_threadsafe(self._wakeup.set)
 
     async def take(self, timeout: float | None) -> list[InboxItem]:
-        """All current items, or those that arrive within `timeout` seconds; may be empty."""
+        """Remove and return all items. If there is none, wait up to `timeout` seconds for some, or for `wake`."""
         if not self._items:
             # Other threads call `put`, which wakes the loop only if `_woken` is False. So reset that flag first, and
             # look again: an item that came before is seen below, and one that comes later wakes the loop.
             self._woken = False
-            self._there.clear()
-            if not self._items and not await set_within(self._there, timeout):
-                return []
+            self._wakeup.clear()
+            if not self._items and not await set_within(self._wakeup, timeout):
+                return []  # the time is up
         return self.drain()
 
     async def linger(self, seconds: float, patient: Callable[[InboxItem], bool]) -> list[InboxItem]:
         """All items that come within `seconds`, or up to the first that cannot wait; only that one wakes the loop."""
         self._patient, self._woken = patient, False
-        self._there.clear()
+        self._wakeup.clear()
         found = self.drain()
         try:
             if all(map(patient, found)):
-                await set_within(self._there, seconds)
+                await set_within(self._wakeup, seconds)
         finally:
             self._patient = _none  # the order matters: later puts wake the loop, earlier ones are drained below
         return found + self.drain()
@@ -123,60 +123,64 @@ class Timers:
     """The ticks of one controller's runs."""
 
     def __init__(self) -> None:
-        self._ticked: dict[str, float] = {}  # monotonic times
-        self._known: dict[str, tuple[RunState, float | None]] = {}  # with the state that it was computed from
+        self._last_ticks: dict[str, float] = {}  # monotonic times
+        self._due_times: dict[str, tuple[RunState, float | None]] = {}  # with the state that it was computed from
         self._ahead: dict[str, tuple[float, float]] = {}  # the last event's time, and since when it is future
 
     def until_due(self, led: Mapping[str, RunState]) -> float | None:
         """Seconds until the next tick may be due; None: no run waits for one."""
-        first = min((self._wait(run, state) for run, state in led.items()), default=inf)
+        first = min((self._seconds_to_tick(run, state) for run, state in led.items()), default=inf)
         return None if first == inf else min(max(0.0, first), MAX_WAIT)
 
     def ticks(self, states: Mapping[str, RunState]) -> list[InboxItem]:
         """Return a `Tick` for each run that has something due by now, such as a deadline or a retry."""
-        due_runs = [run for run, state in states.items() if self._wait(run, state) <= 0]
-        self._ticked |= dict.fromkeys(due_runs, time.monotonic())
+        due_runs = [run for run, state in states.items() if self._seconds_to_tick(run, state) <= 0]
+        self._last_ticks |= dict.fromkeys(due_runs, time.monotonic())
         ticks = []
         for run in due_runs:
             state = states[run]
-            now = max(time.time(), self.least(run, state))
-            # A tick may change nothing. The cached due time would then stay in the past, and cause tick after tick.
-            self._known[run] = state, state.next_due(now)
+            now = self._run_time(run, state)
+            # Cache the due time after `now`. If this tick changes nothing, the old one would cause tick after tick.
+            self._due_times[run] = state, state.next_due(now)
             ticks.append(InboxItem(run, ms.Tick(now)))
         return ticks
 
-    def least(self, run: str, state: RunState) -> float:
+    def earliest_time(self, run: str, state: RunState) -> float:
         """Return the earliest time that a run's next event may have; 0.0 unless the run is ahead of the clock.
 
         A run is ahead after the clock was set back, or after a leader whose clock was fast. Its time then goes on from
         its last event by the monotonic clock, so that its deadlines still pass.
         """
-        if state.at <= time.time():
+        if state.at <= time.time():  # `state.at` is the time of the run's last event
             self._ahead.pop(run, None)
             return 0.0
         now = time.monotonic()
-        # `at` is the time of the run's last event, and `since` the monotonic time at which this method first saw it.
-        at, since = self._ahead.get(run, (0.0, now))
-        if at != state.at:
-            at, since = self._ahead[run] = state.at, now
-        return at + now - since
+        event_time, first_seen = self._ahead.get(run, (0.0, now))
+        if event_time != state.at:  # the run has a newer event, so count from that one
+            event_time, first_seen = self._ahead[run] = state.at, now
+        return event_time + now - first_seen
+
+    def _run_time(self, run: str, state: RunState) -> float:
+        """Return the current time of a run: that of the clock, unless the run is ahead of the clock."""
+        return max(time.time(), self.earliest_time(run, state))
 
     def end(self, run: str) -> None:
         """Forgets the timers of a run."""
-        for known in (self._ticked, self._known, self._ahead):
+        for known in (self._last_ticks, self._due_times, self._ahead):
             known.pop(run, None)
 
-    def _wait(self, run: str, state: RunState) -> float:
+    def _seconds_to_tick(self, run: str, state: RunState) -> float:
         """Return the seconds until a run needs its next tick, which is at least `TICK_EVERY` after the last one."""
         # The due time is cached for as long as the run has the same state.
-        known_state, due = self._known.get(run, (None, None))
-        if known_state is not state:
-            due = state.next_due()
-            self._known[run] = state, due
-        if due is None:
+        cached_state, due_time = self._due_times.get(run, (None, None))
+        if cached_state is not state:
+            due_time = state.next_due()
+            self._due_times[run] = state, due_time
+        if due_time is None:
             return inf
-        pause = self._ticked.get(run, -inf) + TICK_EVERY - time.monotonic()
-        return max(due - max(time.time(), self.least(run, state)), pause)
+        seconds_until_allowed = self._last_ticks.get(run, -inf) + TICK_EVERY - time.monotonic()
+        seconds_until_due = due_time - self._run_time(run, state)
+        return max(seconds_until_due, seconds_until_allowed)
 
 
 Item = InboxItem  # its name until 0.8

@@ -134,7 +134,7 @@ class LeaderLease:
                 lease = self.lease
                 if lease is not None and not await self._store.renew(lease):
                     async with self._turn:  # the mark of an uncertain commit must stay until it is read
-                        await self._insist(lease)
+                        await self._regain_or_raise(lease)
             except StoreUnavailable as error:
                 _log.log(log_level_of(error), "the lease could not be renewed: %s", error)
 
@@ -158,7 +158,7 @@ class LeaderLease:
             mark = self._next_mark()  # the same for all tries, so that the commit is not written twice
             while True:
                 try:
-                    if await self._committed(mark, puts, append, guards):
+                    if await self._try_commit(mark, puts, append, guards):
                         break
                 except StoreAway as error:
                     if not was_store_away:
@@ -168,7 +168,7 @@ class LeaderLease:
         if was_store_away:
             _log.warning("the store is back, and runs have resumed")
 
-    async def _committed(
+    async def _try_commit(
         self,
         mark: bytes,
         puts: Mapping[str, bytes | None],
@@ -177,33 +177,37 @@ class LeaderLease:
     ) -> bool:
         """Try the commit once. Return True if it is stored, and False if it has to be tried again under a new lease.
 
-        Each commit writes its own `mark`. If the store refuses the commit but already has this mark, an earlier try has
-        succeeded, and only its answer was lost.
+        Each commit writes its own `mark` under the key `LED`. If the store refuses the commit but already has this
+        mark, an earlier try has succeeded, and only its answer was lost.
         """
         lease = self.lease
-        # The store refuses the commit if somebody else has written the leader's mark (`LED`) or one of these runs'
-        # summaries, since this leader last saw them.
-        summaries = {key: self._summary_revs.get(key, 0) for key, data in puts.items() if _is_summary(key) and data}
-        all_guards = {store_schema.LED: self._rev, **summaries, **guards}
+        # The store is to refuse the commit if somebody else has written the mark, or the summary of one of these runs,
+        # since this leader last saw them.
+        summary_guards = {key: self._summary_revs.get(key, 0) for key in puts if _is_summary(key) and puts[key]}
+        all_guards = {store_schema.LED: self._rev, **summary_guards, **guards}
         answer = await self._store.commit(all_guards, {**puts, store_schema.LED: mark}, append, lease)
-        if isinstance(answer, CommitRefused):
-            stored_mark = await self._store.get(store_schema.LED)
-            if stored_mark is None or stored_mark.data != mark:
-                if answer.kind == "guard" and answer.key in guards:
-                    raise GuardFailed(answer.key)
-                if answer.kind == "guard" and answer.key in summaries:
-                    await self._check_not_restored()
-                    raise JournalChanged(answer.key.removeprefix(store_schema.SUMMARIES))
-                # The lease is lost, and nothing was written. Get a new lease for the next try, or raise `LabInUse`.
-                await self._insist(lease)
-                return False
-            answer = stored_mark.rev  # done before, and the answer was lost
-        self._rev = answer
-        for key in filter(_is_summary, puts):
-            self._summary_revs[key] = 0 if puts[key] is None else answer
-        return True
+        if not isinstance(answer, CommitRefused):
+            self._note_revision(answer, puts)
+            return True
+        stored_mark = await self._store.get(store_schema.LED)
+        if stored_mark is not None and stored_mark.data == mark:
+            self._note_revision(stored_mark.rev, puts)
+            return True
+        if answer.kind == "guard" and answer.key in guards:
+            raise GuardFailed(answer.key)
+        if answer.kind == "guard" and answer.key in summary_guards:
+            await self._check_not_restored()  # a store that was restored from a backup gets its own error
+            raise JournalChanged(answer.key.removeprefix(store_schema.SUMMARIES))
+        await self._regain_or_raise(lease)  # the lease is lost, and nothing was written
+        return False
 
-    async def _insist(self, lost: Lease | None) -> None:
+    def _note_revision(self, revision: int, puts: Mapping[str, bytes | None]) -> None:
+        """Remember the revision of a stored commit, for the guards of the next one. A deleted key has revision 0."""
+        self._rev = revision
+        for key in filter(_is_summary, puts):
+            self._summary_revs[key] = 0 if puts[key] is None else revision
+
+    async def _regain_or_raise(self, lost: Lease | None) -> None:
         """Have the lead again, or raise `LabInUse`."""
         await self._check_not_restored()
         if self.lease is lost and not await self.regain():

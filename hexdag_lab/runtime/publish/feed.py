@@ -95,7 +95,7 @@ class Feed:
                 self.displayed = {name: self.displayed[name] for name in running_nodes}
             for observer in self._observers:
                 observer.tell(events)
-            finished_waits, self._waiting = _split(self._waiting, state)
+            finished_waits, self._waiting = _partition_waits(self._waiting, state)
         for future in finished_waits:
             if future.set_running_or_notify_cancel():  # False if the waiter has given up
                 future.set_result(state)
@@ -210,24 +210,24 @@ class Feed:
 
         return stop
 
-    def until(self, met: Callable[[RunState], bool]) -> Future[RunState]:
-        """Return a future that gets the first state for which the condition `met` holds.
+    def until(self, condition: Callable[[RunState], bool]) -> Future[RunState]:
+        """Return a future that gets the first state for which `condition` holds, or the error that ends the feed.
 
         Cancel the future when you stop waiting, because it keeps the run in memory.
         """
         future: Future[RunState] = Future()
         with self._lock:
-            if met(self.state):
+            if condition(self.state):
                 future.set_result(self.state)
             elif self.ended and self.broken is not None:
                 future.set_exception(self.broken)
             else:
-                self._waiting.append((met, future))
+                self._waiting.append((condition, future))
         return future
 
-    def wait(self, met: Callable[[RunState], bool], timeout: float) -> RunState:
-        """The first state for which `met` holds. Raises `TimeoutError` after so many seconds."""
-        future = self.until(met)
+    def wait(self, condition: Callable[[RunState], bool], timeout: float) -> RunState:
+        """The first state for which `condition` holds. Raises `TimeoutError` after so many seconds."""
+        future = self.until(condition)
         try:
             return future.result(timeout)
         finally:
@@ -278,7 +278,7 @@ class Feed:
         return stop
 
 
-def _split(waiting: Sequence[Waiting], state: RunState) -> tuple[list[Future[RunState]], list[Waiting]]:
+def _partition_waits(waiting: Sequence[Waiting], state: RunState) -> tuple[list[Future[RunState]], list[Waiting]]:
     """Return the futures that are cancelled or whose condition holds in `state`, and the waits that go on."""
     finished_waits, open_waits = [], []
     for condition, future in waiting:
