@@ -46,7 +46,7 @@ def checked_state(connection: Connection, run_id: str) -> RunState:
         return state
     message = ms.MarkFiles(time.time(), tuple(marks))
     with suppress(HexdagError, TimeoutError):  # the store or the leader is unavailable; the next check tries again
-        if connection.open and not state.finished and connection.goes_on(run_id):
+        if connection.open and not state.finished and connection.has_leader(run_id):
             connection.command(run_id, message)
     state = connection.feed(run_id).state
     left = new_marks(state, message)

@@ -646,7 +646,7 @@ class ProposalHandle(ProposalView):
     def wait(self, timeout: float | None = None) -> ProposalState:
         """Wait until the proposal is decided. `await p` does the same.
 
-        If a rejection does not decide it, a line on the standard error says whom it still waits for.
+        If somebody rejects it and the vote stays open, a line on the standard error says whose votes are missing.
 
         Args:
             timeout: The maximum number of seconds to wait.
@@ -658,7 +658,8 @@ class ProposalHandle(ProposalView):
             TimeoutError: After `timeout` seconds.
             WouldBlock: In a cell, if only a click could decide it.
         """
-        wait(self._connection.feed(self._run_id), self._decided, timeout, self._needed, proposal=self._id)
+        feed = self._connection.feed(self._run_id)
+        wait(feed, self._is_decided, timeout, self._awaited_people, proposal=self._id)
         return self.state
 
     def wait_for_requests(self, timeout: float | None = None) -> tuple[Request, ...]:
@@ -680,22 +681,22 @@ class ProposalHandle(ProposalView):
         """
 
         def reviewed(state: RunState) -> bool:
-            return self._decided(state) or bool(state.proposals[self._id].requests)
+            return self._is_decided(state) or bool(state.proposals[self._id].requests)
 
-        wait(self._connection.feed(self._run_id), reviewed, timeout, self._needed, proposal=self._id)
+        wait(self._connection.feed(self._run_id), reviewed, timeout, self._awaited_people, proposal=self._id)
         return self.requests
 
     def __await__(self) -> Generator[Any, None, ProposalState]:
         return self._awaited().__await__()
 
     async def _awaited(self) -> ProposalState:
-        await awaited(self._connection.feed(self._run_id), self._decided, self._needed, proposal=self._id)
+        await awaited(self._connection.feed(self._run_id), self._is_decided, self._awaited_people, proposal=self._id)
         return self.state
 
-    def _needed(self, state: RunState) -> str:
+    def _awaited_people(self, state: RunState) -> str:
         return needed(state, state.proposals[self._id])
 
-    def _decided(self, state: RunState) -> bool:
+    def _is_decided(self, state: RunState) -> bool:
         proposal = state.proposals.get(self._id)
         return proposal is not None and proposal.terminal
 
@@ -740,22 +741,23 @@ def submit(
     proposer, feed = name_of(by or connection.owner), connection.feed(run_id)
     earlier_id = in_reply_to.id if isinstance(in_reply_to, ProposalHandle) else in_reply_to
     title = as_title(title)
-    connection.surroundings.update(run_id)
+    connection.surroundings.update(run_id)  # the new nodes are to run with this process's current settings
     while True:
         state = feed.state
-        proposals = state.proposals
-        # Votes on calls of tools are proposals too, but they are left out of the numbering.
-        with connection.proposal_ids.next(run_id, proposals, len(proposals) - state.tools.opened) as id_:
+        # Votes on calls of tools are proposals too, but they have their own numbers: t1, t2, and not p1, p2.
+        last_number = len(state.proposals) - state.tools.opened
+        with connection.proposal_ids.next(run_id, state.proposals, last_number) as id_:
             message = ms.Propose(
                 time.time(), id_, changeset, proposer, reason, in_reply_to=earlier_id, title=title, **options
             )
-            is_accepted = _accepted(connection, run_id, message)
-            feed.wait(lambda state: id_ in state.proposals, 30)  # ours, or that of a process that took the id
-        if is_accepted:
+            was_id_free = _try_to_propose(connection, run_id, message)
+            # Keep the id reserved until this process sees its proposal, whether that is ours or the other process's.
+            feed.wait(lambda state: id_ in state.proposals, timeout=30)
+        if was_id_free:
             return ProposalHandle(connection, run_id, id_)
 
 
-def _accepted(connection: Connection, run_id: str, message: ms.Propose) -> bool:
+def _try_to_propose(connection: Connection, run_id: str, message: ms.Propose) -> bool:
     """Send a proposal, and return True; False if another proposal has its id. Other refusals are raised."""
     try:
         connection.command(run_id, message)

@@ -1,4 +1,7 @@
-"""Reads results for a person: waits for one node, raises its error, and warns of outdated values."""
+"""Reads results for a person: waits for one node, raises its error, and warns of outdated values.
+
+The result of a queue's source node is journaled as a *listing*: only the numbers of the cases that its last poll found.
+"""
 
 from __future__ import annotations
 
@@ -7,7 +10,7 @@ import sys
 import time
 import warnings
 from ast import literal_eval
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Container, Iterable, Iterator
 from contextlib import suppress
 from functools import partial
 from types import FrameType
@@ -25,7 +28,7 @@ from hexdag_lab.core.machine.explain.outdated import why_outdated
 from hexdag_lab.core.machine.explain.turns import failed_agents, lapsed_holds, lost_work, why_no_plan
 from hexdag_lab.core.machine.queues.listing import has_only_count, is_listing
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.runs.run import SETTLED, Failure, NodeState, RunStatus
+from hexdag_lab.core.runs.run import SETTLED, Failure, NodeRecord, NodeState, RunStatus
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.runtime.artifacts.poll_results import latest_listing
 from hexdag_lab.runtime.artifacts.results import READ_TIMEOUT
@@ -52,37 +55,41 @@ def results_of(connection: Connection, view: RunView, *, readable: bool = False)
     With `readable`, results that turn out to be unreadable are left out instead of raising an error.
     """
     results, state = {}, view.state
+    ignored_errors = (HexdagError, OSError) if readable else ()
     for name, record in sorted(state.nodes.items()):
         if record.state is not NodeState.SUCCEEDED:
             continue
-        # For a queue's source, the journal has only a listing: the numbers of the cases that the last poll has found.
-        # Read the stored copy of what the source has returned. Without one, `view.result` rebuilds it from the cases.
+        # For a queue's source, try the stored copy of its value. Without one, `view.result` rebuilds it from the cases.
         if record.result is not None and is_listing(record.result):
             listing = latest_listing(connection.feed(view.id).state) or record.result  # a poll may have ended meanwhile
             with suppress(HexdagError):
                 results[name] = connection.client.reader(view.id)(name, record.fence, listing)
                 continue
-        # This listing says only how many cases there were, and not which, so nothing can be rebuilt from it.
-        if readable and has_only_count(record.result):
+        if readable and has_only_count(record.result):  # a listing that does not name its cases cannot be rebuilt
             continue
-        # A large result is only loaded later if it is stored by then, because a change may replace it meanwhile.
-        if record.result is not None and record.result.size >= LAZY and _stays(connection, state, name, record.result):
-            read = partial(read_result, connection, view.id, name, record.fence, record.result)
-            results[name] = connection.unread.promise(read, view.id, state.version)
-        elif is_listing(record.result) and len(view.cases) > MAX_EAGER:  # they may be in many archived pages
-            results[name] = connection.unread.promise(partial(view.result, name), view.id, state.version)
+        if (read_later := _lazy_reader(connection, view, name, record)) is not None:
+            results[name] = connection.unread.promise(read_later, view.id, state.version)
         else:
-            with suppress(*((HexdagError, OSError) if readable else ())):
+            with suppress(*ignored_errors):
                 results[name] = view.result(name)
     lazy_results = LazyResults(results)
-    # `view.behind` has the nodes whose notebook cells are not in the graph, with the reasons. If the user asks for such
-    # a node's result, the `KeyError` gives that reason.
+    # If a node is missing because its notebook cell is not in the graph, the `KeyError` for it is to say why.
     lazy_results.absent = {name: why for name, why in view.behind.items() if name not in state.nodes}
-    # A plain dict will do if everything is loaded, and no missing node has to be explained.
-    return lazy_results if lazy_results.absent or Unread in map(type, results.values()) else results
+    has_unread_results = Unread in map(type, results.values())
+    return lazy_results if lazy_results.absent or has_unread_results else results  # else a plain dict will do
 
 
-def _stays(connection: Connection, state: RunState, name: str, result: ValueRef) -> bool:
+def _lazy_reader(connection: Connection, view: RunView, name: str, record: NodeRecord) -> Callable[[], Any] | None:
+    """Return a function that loads a node's large result when it is used; None if the result is to be loaded now."""
+    result = record.result
+    if result is not None and result.size >= LAZY and _stays_readable(connection, view.state, name, result):
+        return partial(read_result, connection, view.id, name, record.fence, result)
+    if is_listing(result) and len(view.cases) > MAX_EAGER:  # the cases may be in many archived pages
+        return partial(view.result, name)
+    return None
+
+
+def _stays_readable(connection: Connection, state: RunState, name: str, result: ValueRef) -> bool:
     """Whether a result is stored or about to be, so that it can still be read after a change has replaced it."""
     if result.where != "pool":
         return True
@@ -117,43 +124,54 @@ def has_all_results(state: RunState) -> bool:
     return not state.resting and state.ending is None and all(record.passed for record in state.nodes.values())
 
 
-def outcome(connection: Connection, view: RunView) -> dict[str, Any]:
+def results_or_raise(connection: Connection, view: RunView) -> dict[str, Any]:
     """Return the results of a run that has no work left, and warn of whatever the user may have missed.
 
     If the run has not succeeded, raise `RunFailed`, with the results that can be read.
     """
-    for failure in (*lost_work(view.state), *failed_agents(view.state).values(), *lapsed_holds(view.state)):
-        warn_user(f"run {view.id}: {failure}", UserWarning)
-    for warning_text in unread_notes(view.state):
-        warn_user(f"run {view.id}: {warning_text}", UserWarning)
-    if view.status is RunStatus.SUCCEEDED or has_all_results(view.state):
-        for warning in unmet_goal(view.state):
-            warn_user(f"run {view.id}: {warning}", UserWarning)
-        for name in view.state.cleanups:
-            if (node := view.node(name)).state == "FAILED":
-                warn_user(f"run {view.id}: its clean-up {name} failed: {node.failure}", UserWarning)
-        results = results_of(connection, view)
-        warn_of_outdated(view, results)
-        _warn_of_missing_metrics(view, results)
-        return results
-    partial_results = results_of(connection, view, readable=True)
-    failures = [f"{name}: {node.failure}" for name, node in view.nodes.items() if node.state == "FAILED"]
-    if view.state.lacks_plan:
-        failures.append(why_no_plan(view.state))
-    warn_of_outdated(view, partial_results)
-    text = f"run {view.id} is {view.status}" + (f" ({'; '.join(failures)})" if failures else "")
-    error = RunFailed(text + "".join(_finished_items(view.state, name) for name in view.nodes), {})
-    error.results = partial_results
-    failed_records = [
-        record for _, record in sorted(view.state.nodes.items()) if record.state is NodeState.FAILED and record.failure
-    ]
-    # The error's cause is the first failure that is not excused, if there is one.
-    first_failed = min(failed_records, key=lambda record: record.excused, default=None)
-    raise (
-        error
-        if first_failed is None or first_failed.failure is None
-        else tracebacks.caused_by(error, first_failed.failure)
-    )
+    _warn_of_loose_ends(view)
+    has_succeeded = view.status is RunStatus.SUCCEEDED or has_all_results(view.state)
+    if not has_succeeded:
+        partial_results = results_of(connection, view, readable=True)
+        warn_of_outdated(view, partial_results)
+        raise _run_failed(view, partial_results)
+    for text in unmet_goal(view.state):
+        warn_user(f"run {view.id}: {text}", UserWarning)
+    for name in view.state.cleanups:
+        if (node := view.node(name)).state == "FAILED":
+            warn_user(f"run {view.id}: its clean-up {name} failed: {node.failure}", UserWarning)
+    results = results_of(connection, view)
+    warn_of_outdated(view, results)
+    _warn_of_missing_metrics(view, results)
+    return results
+
+
+def _warn_of_loose_ends(view: RunView) -> None:
+    """Warn of approved changes that were never applied, failed agents, holds that ran out, and unread notes."""
+    state = view.state
+    for text in (*lost_work(state), *failed_agents(state).values(), *lapsed_holds(state), *unread_notes(state)):
+        warn_user(f"run {view.id}: {text}", UserWarning)
+
+
+def _run_failed(view: RunView, partial_results: dict[str, Any]) -> RunFailed:
+    """Return the error for a run that has not succeeded. Its cause is the error of a failed node, if there is one."""
+    state = view.state
+    reasons = [f"{name}: {node.failure}" for name, node in view.nodes.items() if node.state == "FAILED"]
+    if state.lacks_plan:
+        reasons.append(why_no_plan(state))
+    text = f"run {view.id} is {view.status}"
+    if reasons:
+        text += f" ({'; '.join(reasons)})"
+    text += "".join(_finished_items(state, name) for name in view.nodes)
+    error = RunFailed(text, {})
+    error.results = partial_results  # set afterwards, so that lazy results are not loaded
+    records = [record for _, record in sorted(state.nodes.items())]
+    failed_records = [record for record in records if record.state is NodeState.FAILED and record.failure]
+    # The failure of an optional node is `excused`, and is the cause only if no other node has failed.
+    culprit = min(failed_records, key=lambda record: record.excused, default=None)
+    if culprit is None or culprit.failure is None:
+        return error
+    return tracebacks.caused_by(error, culprit.failure)
 
 
 def _finished_items(state: RunState, name: str) -> str:
@@ -179,7 +197,9 @@ def awaited_result(connection: Connection, run_id: str, name: str, timeout: floa
     def settled(state: RunState) -> bool:
         return state.resting or name not in state.nodes or state.nodes[name].state in SETTLED
 
-    state = SpendingAnswers(connection, run_id, name).wait(partial(wait, feed, stuck=people_only), settled, timeout)
+    state = SpendingAnswers(connection, run_id, name).wait(
+        partial(wait, feed, awaited_people=people_only), settled, timeout
+    )
     if name in lost(state) and remake_lost(connection, state):
         state = wait(feed, lambda state: settled(state) and name not in lost(state), timeout, people_only)
     connection.surroundings.warn(run_id)
@@ -200,14 +220,15 @@ def awaited_result(connection: Connection, run_id: str, name: str, timeout: floa
 
 
 def _warn_of_missing_metrics(view: RunView, names: Iterable[str]) -> None:
-    """Warn of each `metric=` that none of these nodes has, which is probably mistyped."""
+    """Warn if none of the nodes that name a metric in `metric=` has it in its result, as after a typo."""
     nodes_by_metric: dict[str, list[str]] = {}
     for name in names:
         if metric := view.dag.nodes[name].metric:
             nodes_by_metric.setdefault(metric, []).append(name)
     for nodes in nodes_by_metric.values():
         if all(results_shown.missing_metric(view, name) for name in nodes):
-            warn_user(safe(f"{nodes[0]}: {results_shown.missing_metric(view, nodes[0])}"), UserWarning)
+            explanation = results_shown.missing_metric(view, nodes[0])
+            warn_user(safe(f"{nodes[0]}: {explanation}"), UserWarning)
 
 
 def _error(text: str, failure: Failure) -> RunFailed:
@@ -242,34 +263,31 @@ def _loaded_class(name: str) -> tuple[type[Exception], ...]:
 
 def warn_of_outdated(view: RunView, names: Iterable[str]) -> None:
     """Warn once, with the causes and the fix, if any of these nodes has an outdated result."""
-    requested_nodes = list(names)
-    # For a single node, it is enough to look at the nodes above it, instead of the whole graph.
-    all_outdated = (
-        view.outdated
-        if len(requested_nodes) > 1
-        else [name for name in requested_nodes if why_outdated(view.state, name, view.behind)]
-    )
-    outdated_nodes = sorted(
-        name for name in requested_nodes if name in all_outdated and view.state.nodes[name].state is NodeState.SUCCEEDED
-    )
+    outdated_nodes = _outdated_among(view, list(names))
     if not outdated_nodes:
         return
-    # A stale node's result is older than its code or inputs. A node is behind if its notebook cell is not in the graph.
-    causes = {**view.stale, **view.behind}
-    roots = sorted(causes.keys() & {*outdated_nodes, *view.dag.above(*outdated_nodes)})
-    why = "; ".join(
-        dict.fromkeys(
-            causes[root] if outdated_nodes == [root] else f"{root}: {causes[root]}" for root in roots[:_NAMED]
-        )
-    )
-    run = run_variable(view.state.run)
-    # Running again does not help if all causes are cells that the graph lacks.
-    fix = "" if view.behind.keys() >= set(roots) else f". {run}.run_stale() reruns the outdated nodes"
-    _insist(
-        StaleWarning(
-            safe(f"{listed(outdated_nodes)} {'is' if len(outdated_nodes) == 1 else 'are'} outdated ({why}){fix}")
-        )
-    )
+    # The cause is the node itself or one above it: its result is stale, or its notebook cell is not in the graph.
+    reasons = {**view.stale, **view.behind}
+    causes = sorted(reasons.keys() & {*outdated_nodes, *view.dag.above(*outdated_nodes)})
+    # If the only outdated node is itself the cause, its name is not repeated.
+    explanations = [reasons[name] if outdated_nodes == [name] else f"{name}: {reasons[name]}" for name in causes]
+    why = "; ".join(dict.fromkeys(explanations[:_NAMED]))
+    verb = "is" if len(outdated_nodes) == 1 else "are"
+    text = f"{listed(outdated_nodes)} {verb} outdated ({why})"
+    if any(name not in view.behind for name in causes):  # a rerun does not help against a cell that the graph lacks
+        text += f". {run_variable(view.state.run)}.run_stale() reruns the outdated nodes"
+    _warn_each_time(StaleWarning(safe(text)))
+
+
+def _outdated_among(view: RunView, names: list[str]) -> list[str]:
+    """Return those of the nodes that have a result which is outdated, sorted."""
+    outdated_nodes: Container[str]
+    if len(names) > 1:
+        outdated_nodes = view.outdated
+    else:  # for a single node, it is enough to look at the nodes above it, instead of the whole graph
+        outdated_nodes = [name for name in names if why_outdated(view.state, name, view.behind)]
+    records = view.state.nodes
+    return sorted(name for name in names if name in outdated_nodes and records[name].state is NodeState.SUCCEEDED)
 
 
 def listed(names: list[str]) -> str:
@@ -283,7 +301,7 @@ def warn_user(text: str, category: type[Warning]) -> None:
     warnings.warn(text, category, stacklevel=level)
 
 
-def _insist(warning: StaleWarning) -> None:
+def _warn_each_time(warning: StaleWarning) -> None:
     """Show a warning each time, unless a filter names it or makes it an error.
 
     Many notebooks ignore all warnings to silence their libraries, and Python's default shows one only once for each

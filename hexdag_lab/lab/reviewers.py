@@ -61,7 +61,7 @@ def _feed_of(connection: Connection, run_id: str) -> Feed:
 
 def _join(connection: Connection, run_id: str, seat: Seat) -> None:
     message = ms.Join(time.time(), seat)
-    if connection.goes_on(run_id) or connection.leads:
+    if connection.has_leader(run_id) or connection.leads:
         connection.run(connection.client.adopt(run_id, connection.owner.id), 60)  # the leader may have let it go
         connection.command(run_id, message)
     else:  # like a vote, it waits in the store if the run needs a real leader

@@ -95,7 +95,15 @@ from .kernel import in_cell, public_names
 from .notebook.live_graph import REPEAT_AT_ONCE, LiveGraph, check_other_followers, live_graph_of
 from .queues import refusals as queue_refusals
 from .reloading import reload_change
-from .results import STORED_WITHIN, has_all_results, outcome, remake_lost, results_of, warn_of_outdated, warn_user
+from .results import (
+    STORED_WITHIN,
+    has_all_results,
+    remake_lost,
+    results_of,
+    results_or_raise,
+    warn_of_outdated,
+    warn_user,
+)
 from .spending import SpendingAnswers
 from .study import opening as study_opening
 from .study import study as study_api
@@ -383,7 +391,7 @@ class Run:
             ...     proposal.vote(lab.owner.id, "approve")
         """
         wait_for_standstill = partial(
-            wait, self.feed, is_at_standstill, timeout, stuck=lambda _: "", mentions_rejections=False
+            wait, self.feed, is_at_standstill, timeout, awaited_people=lambda _: "", mentions_rejections=False
         )
         wait_for_standstill()
         if self._rerun_deferred():
@@ -504,17 +512,24 @@ class Run:
         Example:
             >>> lab.start(hx.Dag.of(load, fit)).wait(60)["fit"]
         """
-        on_feed = partial(wait, self.feed, stuck=people_only, enough=has_all_results)
-        # To wait is to say yes: a node that asks whether it may spend more is allowed to.
-        wait_until = partial(SpendingAnswers(self._connection, self.id).wait, on_feed, timeout=timeout)
-        state = wait_until(_rests)
-        if self._rerun_deferred():  # nodes whose cells were edited while they ran
-            state = wait_until(_rests)
+        feed = self.feed
+        state = self._wait_until(feed, _rests, timeout)
+        # In a notebook, a node whose cell was edited while it ran has to run again, with the new code.
+        if self._rerun_deferred():
+            state = self._wait_until(feed, _rests, timeout)
+        # Results that were only in the memory of a worker that is gone have to be computed again.
         if remake_lost(self._connection, state):
-            # Some results were only in the memory of workers that are gone, and are being made again.
-            wait_until(_has_all)
-        self._connection.surroundings.warn(self.id)
-        return outcome(self._connection, self.view)
+            self._wait_until(feed, _rests_with_nothing_lost, timeout)
+        self._connection.surroundings.warn(self.id)  # shows the warnings that the workers have sent for this run
+        return results_or_raise(self._connection, self.view)
+
+    def _wait_until(self, feed: Feed, condition: Callable[[RunState], bool], timeout: float | None) -> RunState:
+        """Return the first state for which `condition` holds. A cell does not wait for votes if it has all results.
+
+        Whoever waits for a run wants its results. So a node that asks meanwhile to spend more money gets a yes.
+        """
+        wait_on_feed = partial(wait, feed, awaited_people=people_only, is_enough=has_all_results)
+        return SpendingAnswers(self._connection, self.id).wait(wait_on_feed, condition, timeout)
 
     def _rerun_deferred(self) -> bool:
         """Start the nodes again that were running when their cells changed. Returns whether there may be any."""
@@ -529,15 +544,15 @@ class Run:
 
     async def _awaited(self) -> dict[str, Any]:
         """The async form of `wait()`: wait for the run to rest, recompute lost results, and return them all."""
-        on_feed = partial(awaited, self.feed, stuck=people_only, enough=has_all_results)
+        on_feed = partial(awaited, self.feed, awaited_people=people_only, is_enough=has_all_results)
         wait_until = partial(SpendingAnswers(self._connection, self.id).awaited, on_feed)
         state = await wait_until(_rests)
         if self._rerun_deferred():
             state = await wait_until(_rests)
         if await asyncio.to_thread(remake_lost, self._connection, state):
-            await wait_until(_has_all)
+            await wait_until(_rests_with_nothing_lost)
         await asyncio.to_thread(self._connection.surroundings.warn, self.id)
-        return await asyncio.to_thread(outcome, self._connection, self.view)
+        return await asyncio.to_thread(results_or_raise, self._connection, self.view)
 
     # -- changing the graph
 
@@ -606,25 +621,23 @@ class Run:
             raise ValueError(f'apply_from must be "now", "wave" or "after:NODE", not {apply_from!r}')
         if isinstance(priority, bool) or not isinstance(priority, int):
             raise TypeError(f"priority must be a whole number, not {priority!r}")
-        changeset = source_change.changeset_of(self.state, change, self._connection.given.get(self.id))
+        start_dag = self._connection.given.get(self.id)  # the graph that `lab.start` got, if it is no version
+        changeset = source_change.changeset_of(self.state, change, start_dag)
         if changeset.empty:
             raise DagError("this change has no effect")
-        shipped_change, full_reason = self._connection.shipping.changeset(changeset), reason or changeset.reason
-        # Code that others propose later may use the names that the modules of the owner's nodes define.
+        shipped_change = self._connection.shipping.changeset(changeset)  # stores its code, for the workers
         if name_of(by or self._connection.owner) == self.state.owner:
-            self._connection.names.share(
-                self.id, namespaces_of(filter(None, (node_change.new for node_change in changeset.nodes.values())))
-            )
-        earlier_proposal = in_reply_to or changeset.in_reply_to
-        title = title or changeset.title
+            # Code that an agent proposes as text later may use the owner's functions, imports and constants.
+            new_specs = [node_change.new for node_change in changeset.nodes.values() if node_change.new]
+            self._connection.names.share(self.id, namespaces_of(new_specs))
         return self.proposed(
             by,
             shipped_change,
-            full_reason,
+            reason or changeset.reason,
             priority=priority,
             apply_from=apply_from,
-            in_reply_to=earlier_proposal,
-            title=title,
+            in_reply_to=in_reply_to or changeset.in_reply_to,
+            title=title or changeset.title,
         )
 
     def reload(
@@ -949,7 +962,7 @@ class Run:
         if not isinstance(sandbox, Sandbox | bool):
             raise TypeError(f"sandbox must be hx.Sandbox(…), True or False, not {sandbox!r}")
         if live_graph_of(self._connection, self.id) is not None and in_cell():
-            on_feed = partial(wait, self.feed, stuck=people_only)  # the cells above may still be running
+            on_feed = partial(wait, self.feed, awaited_people=people_only)  # the cells above may still be running
             SpendingAnswers(self._connection, self.id).wait(on_feed, _has_no_work, None)
             study_opening.mention_waiting_reviews(self._connection, self.id)
         asked = study_terms.StudyRequest(
@@ -1671,11 +1684,13 @@ class Run:
 
     @property
     def feed(self) -> Feed:
-        """The published states of the run. In a followed notebook, the cells above are applied first.
+        """The `Feed` with the run's latest state and its events. Raises if the run was deleted.
 
         :meta private:"""
-        if (live := live_graph_of(self._connection, self.id)) is not None and in_cell():
-            live.update()
+        # If the run follows this notebook (see `follow`), a cell must see the edits of the cells that ran before it.
+        notebook_graph = live_graph_of(self._connection, self.id)
+        if notebook_graph is not None and in_cell():
+            notebook_graph.update()
         feed = self._connection.feed(self.id)
         if feed.deleted and feed.broken is not None:
             # The same error is raised each time, and its traceback would keep growing.
@@ -1697,13 +1712,13 @@ class Run:
         *,
         in_reply_to: proposal_api.ProposalHandle | str = "",
         title: str = "",
-        **how: Unpack[proposal_api.ProposalOptions],
+        **options: Unpack[proposal_api.ProposalOptions],
     ) -> proposal_api.ProposalHandle:
-        """Propose a changeset whose code is already stored.
+        """Put a changeset to the vote, and return the proposal. Its code must already be stored for the workers.
 
         :meta private:"""
         return proposal_api.submit(
-            self._connection, self.id, changeset, by=by, reason=reason, in_reply_to=in_reply_to, title=title, **how
+            self._connection, self.id, changeset, by=by, reason=reason, in_reply_to=in_reply_to, title=title, **options
         )
 
     @property
@@ -1779,7 +1794,7 @@ def _has_no_work(state: RunState) -> bool:
     return not state.left or state.status is not RunStatus.RUNNING
 
 
-def _has_all(state: RunState) -> bool:
+def _rests_with_nothing_lost(state: RunState) -> bool:
     return state.resting and not lost(state)
 
 

@@ -290,11 +290,12 @@ def _in_place_of(
 # -- Turns a change that a person gives, such as an edited graph or a function, into a changeset or a state to fork.
 
 
-def changeset_of(state: RunState, change: Changeset | Dag, given: Dag | None) -> Changeset:
+def changeset_of(state: RunState, change: Changeset | Dag, start_dag: Dag | None) -> Changeset:
     """Return a change as a changeset. A graph is compared with the version of the run that it was made from.
 
-    `given` is the graph that `lab.start` got, if the run's first version has newer code than that graph. A graph that
-    was made from `given` is accepted too. Any other graph raises `StaleBase`.
+    If a function was edited between building `dag` and `lab.start(dag)`, the run's first version has the newer code, so
+    `dag` itself is no version. It is then passed as `start_dag`, so that `run.propose(dag.add_node(…))` still works.
+    Any other graph raises `StaleBase`.
     """
     if isinstance(change, Changeset):
         return change
@@ -303,8 +304,9 @@ def changeset_of(state: RunState, change: Changeset | Dag, given: Dag | None) ->
     for version in reversed(state.versions):
         if change.descends_from(version.digest):
             return Changeset.between(version.dag, change)
-    if given is not None and change.descends_from(given.digest):
-        return with_code_of(Changeset.between(given, change), state.versions[0].dag)
+    if start_dag is not None and change.descends_from(start_dag.digest):
+        changeset = Changeset.between(start_dag, change)
+        return with_code_of(changeset, state.versions[0].dag)  # the same edits, as a change of the first version
     text = "this graph was not made from a version of this run"
     raise StaleBase(text, rule="stale-base", fix="edit run.dag, or use Changeset.on(run.dag)")
 

@@ -157,7 +157,7 @@ class ProposalTest:
     def _check_led(self) -> None:
         """Raise if the test has not ended and no process leads its run, because a wait would never end."""
         state = self._feed.state
-        if not self._has_ended(state) and not self._connection.goes_on(state.run):
+        if not self._has_ended(state) and not self._connection.has_leader(state.run):
             text = f"the test of {self._id} has not ended, and no process works on it"
             raise Refused(text, rule="no-leader", fix=f"lab.attach({state.run!r}), or: hexdag-lab up")
 

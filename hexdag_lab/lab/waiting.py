@@ -54,24 +54,28 @@ def answer(future: Future[Any], timeout: float | None = 30.0) -> Any:
 
 def wait(
     feed: Feed,
-    met: Callable[[RunState], bool],
+    condition: Callable[[RunState], bool],
     timeout: float | None,
-    stuck: Callable[[RunState], str],
+    awaited_people: Callable[[RunState], str],
     *,
-    enough: Callable[[RunState], bool] = lambda _: False,
+    is_enough: Callable[[RunState], bool] = lambda _: False,
     proposal: str = "",
     mentions_rejections: bool = True,
 ) -> RunState:
-    """Wait for the first state for which the condition `met` holds, and return that state.
+    """Wait for the first state of a run for which `condition` holds, and return that state.
 
-    After `timeout` seconds, a `TimeoutError` says whose votes are missing: on `proposal`, or else on any proposal.
+    While a notebook's cell waits, its user cannot run the cell that would vote. So a cell stops waiting as soon as only
+    people can move the run on: it returns the state if that `is_enough`, and raises `WouldBlock` otherwise.
 
-    `stuck(state)` names the people without whom nothing moves, or is empty. A waiting cell would block their buttons.
-    So a notebook's main thread then returns the state if it is good `enough`, and raises `WouldBlock` otherwise.
+    Args:
+        timeout: After so many seconds, a `TimeoutError` says whose votes are missing.
+        awaited_people: Names those people. It returns "" while the run can still move on without them.
+        proposal: The id of the proposal whose missing votes to name; "" for all open proposals.
+        mentions_rejections: Whether to print why the wait goes on after somebody has rejected a proposal.
     """
-    future = feed.until(met)
+    future = feed.until(condition)
     deadline = inf if timeout is None else time.monotonic() + timeout
-    may_block_notebook = in_main_thread()
+    is_in_cell = in_main_thread()  # of a notebook's kernel
     votes = _MissingVotes(feed, proposal)
     try:
         while True:
@@ -83,8 +87,9 @@ def wait(
                 raise TimeoutError("; ".join(parts))
             if mentions_rejections:
                 votes.mention_rejections()
-            if may_block_notebook and (people := stuck(state := feed.state)):
-                if enough(state):
+            state = feed.state
+            if is_in_cell and (people := awaited_people(state)):
+                if is_enough(state):
                     return state
                 raise _would_block(people)
     finally:
@@ -137,23 +142,23 @@ def _preview_of(name: str, state: RunState) -> ValueRef | None:
 
 async def awaited(
     feed: Feed,
-    met: Callable[[RunState], bool],
-    stuck: Callable[[RunState], str],
+    condition: Callable[[RunState], bool],
+    awaited_people: Callable[[RunState], str],
     *,
-    enough: Callable[[RunState], bool] = lambda _: False,
+    is_enough: Callable[[RunState], bool] = lambda _: False,
     proposal: str = "",
 ) -> RunState:
     """`wait` with `await`. It refuses only in a cell of a kernel that hears no click while a cell awaits.
 
     It looks now and then: in a kernel, an interrupt waits for a loop that turns, and ipykernel wakes none."""
-    future = asyncio.wrap_future(feed.until(met))
+    future = asyncio.wrap_future(feed.until(condition))
     deaf = in_main_thread() and in_deaf_cell()
     votes = _MissingVotes(feed, proposal)
     try:
         while not (await asyncio.wait([future], timeout=POLL_INTERVAL))[0]:
             votes.mention_rejections()
-            if deaf and (people := stuck(state := feed.state)):
-                if enough(state):
+            if deaf and (people := awaited_people(state := feed.state)):
+                if is_enough(state):
                     return state
                 raise _would_block(people)
         return future.result()

@@ -133,7 +133,7 @@ def test_who_stops_waiting_no_longer_keeps_the_run_in_memory() -> None:
     with pytest.raises(TimeoutError):
         feed.wait(lambda state: state.seq > 0, 0.01)
     with pytest.raises(TimeoutError):
-        waiting.wait(feed, lambda state: state.seq > 0, 0.01, stuck=lambda _: "")
+        waiting.wait(feed, lambda state: state.seq > 0, 0.01, awaited_people=lambda _: "")
     assert not feed.needed
     given_up, waits = feed.until(lambda state: state.seq > 0), feed.until(lambda state: state.seq > 0)
     given_up.cancel()

@@ -200,7 +200,7 @@ class Connection:
         """Whether any process leads the lab now, or will in a moment, because it stands by."""
         return self.leads or self.run(self._entrance.led())
 
-    def goes_on(self, run: str) -> bool:
+    def has_leader(self, run: str) -> bool:
         """Whether a leader can answer for a run, as far as is known here. A run that was only looked at has none."""
         if self.leads:
             return self.client.has(run) or not self.client.feed(run).state.started
@@ -299,51 +299,62 @@ class Connection:
     def command(self, run: str, message: Message) -> Any:
         """Send a command to the run's leader, and return the leader's answer.
 
-        If nobody leads the run, a queue's command is journaled at once. For other commands, this process takes the lead
-        if it can. A decision that no leader answers is saved for the next leader, and returns `BallotSaved`.
+        If the run has no leader, this process decides a queue's command itself, or starts a leader. If it can do
+        neither, a vote or an answer is saved for the next leader, and returns `BallotSaved`.
 
-        Raises `Refused` if the leader rejects the command, and `StoreAway` if this region is known to be cut off.
+        Raises `Refused` if the command is rejected, and `StoreAway` if this region is known to be cut off.
         """
+        self._check_sendable(message)
+        # A notebook keeps its own runs going. If their leader has just left, take the lead, or ask the new leader.
+        if run in self._succession and not self.has_leader(run):
+            self.run(self._succession.check())
+        is_for_queue = isinstance(message, (Propose, *QUEUE_COMMANDS)) and self.feed(run).state.queue is not None
+        if is_for_queue and (own_answer := self._journal_if_unled(run, message)) is not None:
+            return own_answer
+        if not self._needs_no_leader(run, message) and not self.has_leader(run):
+            can_start_leader = self._entrance.launch is not None
+            if not can_start_leader:
+                return self._save_for_next_leader(run, message)
+            self.lead_if_free()
+        return self._ask_leader(run, message)
+
+    def _check_sendable(self, message: Message) -> None:
+        """Raise if the lab is closed or cut off from its store, or if the message's reason is too long."""
         self.check_open()
         if (refusal := long_reason(getattr(message, "reason", ""))) is not None:
             raise refusal
         if (why_cut_off := self.cut_off) is not None:
             raise StoreAway(f"{why_cut_off}: votes and changes are not possible until it is back; drafts can be edited")
-        # `_succession` has the runs that this process keeps going, whoever leads. `goes_on` says that a leader has the
-        # run.
-        if run in self._succession and not self.goes_on(run):  # the leader has left a moment ago
-            self.run(self._succession.check())
-        steers_queue = isinstance(message, (Propose, *QUEUE_COMMANDS)) and self.feed(run).state.queue is not None
-        if steers_queue and (leader_answer := self._journal_if_unled(run, message)) is not None:
-            return leader_answer
-        if not self._needs_no_leader(run, message) and not self.goes_on(run):
-            # No leader can be started from here. A vote or an answer is saved for the next one, and all else fails.
-            if self._entrance.launch is None:
-                state = self.client.feed(run).state
-                signed_message = self._entrance.keys.signed(state, message)
-                refuse_unled(state, run, signed_message)
-                self.run(sent(self._entrance.store, run, signed_message, self._entrance.shipping.key))
-                return BallotSaved(run)
-            self.lead_if_free()
+
+    def _save_for_next_leader(self, run: str, message: Message) -> BallotSaved:
+        """Leave a vote or an answer in the store's inbox. Raise `Refused` for an invalid one, or any other command."""
+        state = self.client.feed(run).state
+        signed_message = self._entrance.keys.signed(state, message)
+        refuse_unled(state, run, signed_message)
+        self.run(sent(self._entrance.store, run, signed_message, self._entrance.shipping.key))
+        return BallotSaved(run)
+
+    def _ask_leader(self, run: str, message: Message) -> Any:
+        """Return the leader's answer to a command, or `BallotSaved` for a vote or an answer that gets none in time."""
         try:
-            leader_answer = self._asked(run, message)
-        except Unanswered:
+            leader_answer = self._sign_and_send(run, message)
+        except Unanswered:  # the command stays in the store's inbox
             if not isinstance(message, DECISIONS):
                 raise
-            state = self._latest(run)
+            state = self._catch_up(run)
             refuse_unled(state, run, self._entrance.keys.signed(state, message))  # it may have been decided meanwhile
             return BallotSaved(run)
         if not self.leads:  # the answer may come before its events, and the caller must see what the command has done
-            self._latest(run)
+            self._catch_up(run)
         if isinstance(message, StartRun):
             self.keep_going(run)
         return leader_answer
 
-    def _asked(self, run: str, message: Message) -> Any:
+    def _sign_and_send(self, run: str, message: Message) -> Any:
         """Sign and send a command, and return the leader's answer.
 
-        Another process may sign for the same agent meanwhile, and use up the signature's counter. The command is then
-        signed again, with a higher counter.
+        Each signature of a member needs a higher counter than the last. If another process signs for the same member
+        meanwhile, the leader refuses this command, which is then signed again.
         """
         for _ in range(SIGNINGS):
             signed_message = self._signed(run, message)
@@ -351,24 +362,26 @@ class Connection:
                 reply = self.client.command(run, signed_message)
                 if self._needs_no_leader(run, message):
                     # If the leader leaves before it answers, this process decides the queue's command itself.
-                    self._see_through(run, reply)
-                return answer(reply)
+                    self._wait_or_decide_here(run, reply)
+                return answer(reply)  # waits for the reply, and raises it if it is a `Refused`
             except TimeoutError:
                 text = f"the lab has not confirmed a command for {run} in time, and may still carry it out"
                 raise TimeoutError(f"{text}; check that its store is running") from None
             except Refused as refused:
-                # A message that this process has not signed cannot be signed again here.
-                if refused.rule != "replayed" or signed_message is message:
+                is_counter_used = refused.rule == "replayed"
+                was_signed_here = signed_message is not message
+                if not (is_counter_used and was_signed_here):
                     raise
                 last_refusal = refused
         raise last_refusal
 
     def _needs_no_leader(self, run: str, message: Message) -> bool:
+        """Whether this is a command for a queue that this process can decide itself, if the queue has no leader."""
         if not isinstance(message, QUEUE_COMMANDS) or not self._may_lead_briefly:
             return False
         return self.feed(run).state.queue is not None
 
-    def _see_through(self, queue: str, reply: Future[Any]) -> None:
+    def _wait_or_decide_here(self, queue: str, reply: Future[Any]) -> None:
         """Wait for the reply to a command in the inbox. If the leader leaves first, decide the command here."""
         while not reply.done() and not wait([reply], LEADER_CHECK).done:
             with suppress(StoreAway):  # the command is saved, and its reply may still come
@@ -380,7 +393,7 @@ class Connection:
         self.run(client.look(run), 60)
         return client.feed(run).wait(lambda state: state.started and state.seq >= seq, 30)
 
-    def _latest(self, run: str) -> RunState:
+    def _catch_up(self, run: str) -> RunState:
         """A run as the store has it now, for who follows it."""
         seq = self.run(summary_of(self._entrance.store, run))["seq"]
         return self.client.feed(run).wait(lambda state: state.seq >= seq, 10)
@@ -397,7 +410,7 @@ class Connection:
 
     def check_packages(self, run: str, names: Iterable[str]) -> None:
         """Raise `Refused` if no worker can import one of some packages."""
-        if (asked := tuple(sorted(names))) and self.goes_on(run):
+        if (asked := tuple(sorted(names))) and self.has_leader(run):
             answer(self.client.command(run, store_schema.NeedPackages(asked)))
 
     @property
@@ -493,7 +506,7 @@ class ProposalIds:
 
     @contextmanager
     def next(self, run: str, known: Container[str], after: int) -> Iterator[str]:
-        """Yield an id that is not in `known`, with a number above `after`. No other thread gets the id meanwhile."""
+        """Reserve an id, as "fit/p3", for the block: the first above `after` that is not `known` or reserved."""
         with self._lock:
             ids = (f"{run}/p{number}" for number in count(after + 1))
             free_id = next(id_ for id_ in ids if id_ not in known and id_ not in self._in_use)

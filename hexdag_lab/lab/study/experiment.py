@@ -45,7 +45,7 @@ from .changes import withheld_in
 
 def send_to_study(connection: Connection, study: str, message: ms.Message) -> Any:
     """Send a command to a study, which this process continues if nobody leads it. Return the answer."""
-    if not connection.goes_on(study):
+    if not connection.has_leader(study):
         runs.continue_study(connection, study)
     return connection.command(study, message)
 

@@ -574,7 +574,7 @@ class Study:
 
         :meta private:"""
         proposal = self.proposal
-        if proposal is not None and self._connection.goes_on(self._run):
+        if proposal is not None and self._connection.has_leader(self._run):
             feed, id_ = proposal.followed
             wait(feed, lambda state: not state.proposals[id_].awaited_reviewers, timeout, lambda state: "")
         return proposal
@@ -847,7 +847,7 @@ class Study:
         """Learn whether a request for changes has reopened the study. It may be saved, or be another process's."""
         if not self.feed.state.resting or (last := self.proposal) is None or last.terminal:
             return
-        if not self._connection.goes_on(self.id):
+        if not self._connection.has_leader(self.id):
             runs.continue_study(self._connection, self.id)
         self._connection.read(self.id)
 
