@@ -39,6 +39,16 @@ def test_a_typed_number_stays_text_for_a_parameter_that_takes_texts(shown):
 
 
 @pytest.mark.parametrize(
+    ("typed", "result"), [("from root_cause", ""), ('"root_cause"', "root_cause"), ("from Leeds", "from Leeds")]
+)
+def test_a_parameter_takes_the_result_of_a_node_or_its_name_as_a_text(shown, typed, result):
+    run, screen = shown
+    assert screen.act("add_step", operation="pull_logs", params={"service": typed}) == ""
+    until(lambda: "pull_logs_1" in run.dag)
+    assert run.wait(30)["pull_logs_1"] == result
+
+
+@pytest.mark.parametrize(
     ("form", "error"),
     [
         ({"agent": "writer", "params": {"task": " "}}, "must say in words what to do"),
@@ -46,6 +56,7 @@ def test_a_typed_number_stays_text_for_a_parameter_that_takes_texts(shown):
         ({"operation": "restart"}, "restart"),
         ({"operation": "pull_logs", "after": ["alarm"]}, "the run has no node 'alarm'"),
         ({"operation": "pull_logs", "after": ["root_cause"], "before": ["alert"]}, "cycle"),
+        ({"operation": "pull_logs", "params": {"service": "alert "}}, "service: alert is a node; type from alert"),
         ({"operation": "diagnose"}, "nothing fills its parameter 'logs'"),
     ],
 )

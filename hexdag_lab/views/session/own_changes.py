@@ -28,6 +28,7 @@ from hexdag_lab.views.model.node_panel import needed_by
 from hexdag_lab.views.model.page_data import OperationData, StepChoices
 
 MAX_OFFERED_NODES = 1000  #: names that the form suggests; any other can be typed
+FROM = "from "  #: in a parameter's field, before the node whose result fills it
 
 
 def step_choices(run: Run, viewer: str) -> StepChoices:
@@ -72,7 +73,8 @@ def addition(run: Run, viewer: str, message: DoAddStep) -> Changeset:
     if "agent" in message:
         spec = _task(run, str(message["agent"]), texts, taken)
     else:
-        spec = _catalog_node(_catalog(run, viewer).operation(str(message.get("operation", ""))), texts, taken)
+        operation = _catalog(run, viewer).operation(str(message.get("operation", "")))
+        spec = _catalog_node(operation, texts, taken, _sources(dag, texts))
     name = spec.name
     after = tuple(_node(dag, upstream) for upstream in message.get("after", ()))
     inputs = {str(key): _node(dag, source) for key, source in message.get("inputs", {}).items() if source}
@@ -89,10 +91,26 @@ def _task(run: Run, agent: str, texts: dict[str, str], taken: Container[str]) ->
     return spec.but(name=task_name(spec.params[TITLE], taken))
 
 
-def _catalog_node(operation: Operation, texts: dict[str, str], taken: Container[str]) -> NodeSpec:
+def _sources(dag: Dag, texts: dict[str, str]) -> dict[str, str]:
+    """Return the node that fills each parameter whose field says "from NODE". A bare name could mean either thing."""
+    sources = {}
+    for param, typed in texts.items():
+        text = typed.strip()
+        if text in dag:
+            fix = f'type {FROM}{text} for its result, or "{text}" with the quotes for that text'
+            raise DagError(f"{param}: {text} is a node; {fix}")
+        if (source := text.removeprefix(FROM).strip()) in dag:
+            sources[param] = source
+    return sources
+
+
+def _catalog_node(
+    operation: Operation, texts: dict[str, str], taken: Container[str], sources: dict[str, str]
+) -> NodeSpec:
     name = next(name for number in count(1) if (name := f"{operation.name}_{number}") not in taken)
-    params = {key: _value(operation, key, text) for key, text in texts.items() if text.strip()}
-    return operation.node(name, params)
+    params = {key: _value(operation, key, text) for key, text in texts.items() if text.strip() and key not in sources}
+    spec = operation.node(name, params)
+    return spec.but(inputs={**spec.inputs, **sources}).after(tuple(sources.values()))
 
 
 def _value(operation: Operation, param: str, text: str) -> Any:

@@ -65,6 +65,11 @@ export function AddStep({ choices, selected, acts, close }: Props) {
           <Arguments key={operation.name} of={operation} selected={selected} />
           <Field label="Its result goes to" name="before" list="run-nodes" placeholder="nodes (optional)" />
           <Field label="Reason" name="reason" placeholder="for the voters" />
+          <p class="dim step-hint">
+            {operation.agent
+              ? "The agent gets the results of the nodes in After."
+              : "To pass a node's result, name the node in After, or type “from” and its name into a parameter's field."}
+          </p>
           <datalist id="run-nodes">
             {choices.nodes.map((name) => (
               <option key={name} value={name} />
