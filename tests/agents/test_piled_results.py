@@ -131,6 +131,16 @@ def test_a_failure_of_that_call_is_one_failure(watch: Any) -> None:
     assert (len(prompts), run.state.suspended) == (1, {})
 
 
+def test_a_failure_is_no_longer_shown_after_a_valid_answer_without_steps(serve: Serve) -> None:
+    endpoint = serve(lambda prompt: Misbehaviour(status=401) if happened(prompt) == ["probe_0"] else NOTHING)
+    with hx.Lab(pool="inline", store="memory://", catalog=hx.Catalog(inspect)) as lab:
+        lab.add_agent(hx.LLMAgent("scout", model="m", url=endpoint.url, votes=False, watches="probe_*"))
+        run = lab.start(hx.Dag.of(hx.NodeSpec("probe_0", probe), hx.NodeSpec("probe_1", probe).after("probe_0")))
+        run.wait(PATIENCE)
+        assert [happened(request.prompt) for request in endpoint.asked] == [["probe_0"], ["probe_1"]]
+        assert not run.state.discussion.failures
+
+
 @pytest.mark.slow
 def test_nothing_piles_up_in_a_recording(watch: Any, tmp_path: Any) -> None:
     _, prompts = watch(3, lambda prompt: NOTHING, record=tmp_path / "answers.jsonl")

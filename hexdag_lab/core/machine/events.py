@@ -407,6 +407,7 @@ class HooksSeen(Event):
     Attributes:
         broke: Whether the function itself failed, as opposed to a refusal of its proposal.
         overlaps: Whether that call ran at the same time as one whose failure has been counted.
+        answered: Whether a model was asked, and has validly answered that it proposes nothing.
     """
 
     agent: str
@@ -414,6 +415,7 @@ class HooksSeen(Event):
     failure: str = ""
     broke: bool = False
     overlaps: bool = field(default=False, kw_only=True)
+    answered: bool = field(default=False, kw_only=True)
 
 
 @record

@@ -864,6 +864,7 @@ class HooksReturned(_Sent):
     broke: bool = False
     overlaps: bool = field(default=False, kw_only=True)
     timed_out: bool = field(default=False, kw_only=True)
+    answered: bool = field(default=False, kw_only=True)  # as in `HooksSeen`
 
 
 @record

@@ -537,7 +537,10 @@ class AgentRunner:
         except Exception as error:  # an agent's own code: its error is recorded
             overlaps = self._overlaps(run, agent, began)
             return _Seen(_text(error), True, overlaps=overlaps, timed_out=isinstance(error, _TooSlow))
-        return _Seen() if answer is None or answer.empty else answer
+        if answer is None or answer.empty:
+            # A plain function gets every event, so its None may only mean that it has ignored this one.
+            return _Seen(answered=isinstance(own.on_event, watching.Watcher))
+        return answer
 
     async def _propose_answer(
         self, run: str, agent: str, event: AnyEvent, answer: Changeset, pile: Sequence[AnyEvent] = (), suffix: str = ""
@@ -614,13 +617,21 @@ class _Seen(NamedTuple):
     upto: int = 0
     overlaps: bool = False
     timed_out: bool = False
+    answered: bool = False
 
     def then(self, later: _Seen) -> _Seen:
-        return later if later.failure else self
+        return self if self.failure and not later.failure else later
 
     def message(self, agent: str) -> ms.HooksReturned:
         return ms.HooksReturned(
-            time.time(), agent, self.upto, self.failure, self.broke, overlaps=self.overlaps, timed_out=self.timed_out
+            time.time(),
+            agent,
+            self.upto,
+            self.failure,
+            self.broke,
+            overlaps=self.overlaps,
+            timed_out=self.timed_out,
+            answered=self.answered,
         )
 
 

@@ -26,7 +26,15 @@ def hooks_returned(step: Step, m: ms.HooksReturned) -> None:
     upto = step.state.hooks.get(m.agent)
     if upto is None or m.upto <= upto or step.state.resting:
         return
-    step.emit(ev.HooksSeen, agent=m.agent, upto=m.upto, failure=m.failure, broke=m.broke, overlaps=m.overlaps)
+    step.emit(
+        ev.HooksSeen,
+        agent=m.agent,
+        upto=m.upto,
+        failure=m.failure,
+        broke=m.broke,
+        overlaps=m.overlaps,
+        answered=m.answered,
+    )
     for hold in step.state.holds if m.timed_out else ():  # the call's timeout may come before the hold's own
         if hold.agent == m.agent and hold.event <= m.upto and not hold.proposals:
             run_out(step, hold)

@@ -54,6 +54,8 @@ def _hooks_seen(state: RunState, e: ev.HooksSeen) -> RunState:
     state = with_new_time(state, e.at, e.agent)
     if e.broke:
         state = with_failure(state, e.agent, AgentFailure("propose", e.failure))
+    elif e.answered:
+        state = without_failure(state, e.agent, "propose")
     is_refusal = bool(e.failure) and not e.broke
     return state if e.overlaps or is_refusal else _counted(state, e.agent, e.broke)
 
