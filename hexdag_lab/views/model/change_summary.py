@@ -6,6 +6,7 @@ from hexdag_lab.core.base.wording import counted, dollars, first_few, shortened
 from hexdag_lab.core.dag.catalog import operation_of
 from hexdag_lab.core.dag.code.display.worded_steps import WordedStep
 from hexdag_lab.core.dag.code.secrets import masked
+from hexdag_lab.core.machine.explain.standing import present_plan
 from hexdag_lab.core.machine.explain.title import change_in_words
 from hexdag_lab.core.machine.model_calls.expected import expected_calls
 from hexdag_lab.core.machine.state import RunState
@@ -68,8 +69,9 @@ def _price(state: RunState, proposal: Proposal) -> str:
 
 
 def _repeated_work(state: RunState, proposal: Proposal) -> str:
-    effect = proposal.effect
-    if effect is None or proposal.terminal or proposal.evidence is not None or state.queue is not None:
+    if proposal.terminal or proposal.evidence is not None or state.queue is not None:
+        return ""
+    if (effect := present_plan(state, proposal)) is None:
         return ""
     count = len(effect.rerun) + len(effect.restart)
     return f"runs {counted(count, 'step')} again" if count else ""

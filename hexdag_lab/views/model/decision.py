@@ -20,7 +20,7 @@ from hexdag_lab.core.machine.explain.dry_runs import marked
 from hexdag_lab.core.machine.explain.influence import deciders_without_advisers, may_decide
 from hexdag_lab.core.machine.explain.needed import as_seen_by, needed_for
 from hexdag_lab.core.machine.explain.outline import CardOutline
-from hexdag_lab.core.machine.explain.standing import MOST_RIVALS, edit_in_words
+from hexdag_lab.core.machine.explain.standing import MOST_RIVALS, edit_in_words, present_plan
 from hexdag_lab.core.machine.explain.title import change_in_words, title_of
 from hexdag_lab.core.machine.explain.vote_words import in_weights
 from hexdag_lab.core.machine.model_calls.expected import calls_text, expected_calls, money_left
@@ -278,10 +278,10 @@ def _undone(state: RunState, proposal: Proposal) -> str:
 
 def lost(state: RunState, proposal: Proposal) -> LostWork | None:
     """The work that it throws away: seconds of finished attempts, and since when others run, as theirs grow."""
-    if proposal.effect is None or state.queue is not None:
+    if state.queue is not None or (effect := present_plan(state, proposal)) is None:
         return None
-    replaced = set(taken_over(state, proposal)) - {*proposal.effect.restart}  # a study has done their work
-    losses = [(name, fence) for name, fence in proposal.effect.losses if name not in replaced]
+    replaced = set(taken_over(state, proposal)) - {*effect.restart}  # a study has done their work
+    losses = [(name, fence) for name, fence in effect.losses if name not in replaced]
     if not losses:
         return None
     seconds, since = 0.0, []

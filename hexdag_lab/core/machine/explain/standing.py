@@ -16,7 +16,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.steps.unmarked_tools import describe_unmarked
 from hexdag_lab.core.machine.studies.opening import extensions_of, terms_of
 from hexdag_lab.core.machine.studies.requests import how_to_propose
-from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
+from hexdag_lab.core.proposals.proposal import Effect, Proposal, ProposalState
 from hexdag_lab.core.runs.plan import Plan, plan
 from hexdag_lab.core.runs.run import is_set_by_hand
 
@@ -236,6 +236,17 @@ def _revalidated(state: RunState, proposal: Proposal) -> str:
     if since := _begun_since(proposal, made):
         return f"would now also discard the work of {first_few(since, 4)}"
     return f"revalidated at v{state.version}: {_SAME}" if state.version != proposal.checked else ""
+
+
+def present_plan(state: RunState, proposal: Proposal) -> Plan | Effect | None:
+    """Return the work that a proposal would repeat and lose if it were applied now; its effect may be older."""
+    if proposal.effect is None or proposal.terminal or not proposal.changes_graph or proposal.evidence is not None:
+        return proposal.effect
+    rebased = proposal.changeset.rebase(state.dag)
+    if isinstance(rebased, Conflict) or rebased.target is None:
+        return proposal.effect
+    change_plan = plan(state.dag, rebased.target, rebased, state.nodes.get, state.cleanups)
+    return proposal.effect if change_plan.refusals else change_plan
 
 
 def _begun_since(proposal: Proposal, made: Plan) -> list[str]:

@@ -1,0 +1,45 @@
+"""What a card shows while the run goes on, and after a person has edited its proposal."""
+
+import time
+
+import pytest
+
+import hexdag_lab as hx
+from hexdag_lab.views.model.decision import decision
+from tests.runtime.kit import open_gate, pass_gate
+
+from .plans import add_members, new_lab, root_cause
+
+
+def alert(gate: str) -> str:
+    pass_gate(gate)
+    return "timeouts"
+
+
+@pytest.fixture
+def lab():
+    with new_lab() as lab:
+        add_members(lab)
+        yield lab
+
+
+def test_a_card_counts_the_rerun_of_a_node_that_has_finished_during_the_vote(lab, tmp_path):
+    gate = tmp_path / "gate"
+    dag = hx.Dag.of(hx.NodeSpec("alert", alert, params={"gate": str(gate)}), root_cause)
+    run = lab.start(dag, policy=hx.OwnerDecides())
+    change = hx.Changeset.on(run.dag).replace_node(
+        "root_cause", run.dag.nodes["root_cause"].but(params={"depth": 2}), running="restart", finished="rerun"
+    )
+    proposal = run.propose(change, by="sre")
+
+    def card():
+        return decision(run.state, run.state.proposals[proposal.id], time.time(), "dana")
+
+    before, effect = card(), proposal.effect
+    assert (before["summary"], before["lost"]) == ("1 step changed · no new code", None)
+    open_gate(gate)
+    run.feed.until(lambda state: state.nodes["root_cause"].state == "SUCCEEDED").result(30)
+    after = card()
+    assert after["summary"] == "1 step changed · no new code · runs 1 step again"
+    assert after["lost"]["nodes"] == ["root_cause"]
+    assert (proposal.effect, after["seen"]) == (effect, before["seen"])
