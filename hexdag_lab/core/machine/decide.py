@@ -398,7 +398,7 @@ def _dispatch(step: Step, message: ms.Dispatch) -> None:
     # Draw the consequences now, before nodes are chosen: a hold may have ended, and no further step may come.
     if step.events:
         aftermath.follow_proposals(step)
-        turns.drop_needless(step)
+        turns.drop_needless_turns(step)
         holding.end_holds(step)
     trials.end_trials(step)  # stops the nodes that were tried out for a proposal that is now decided
     budget_requests.watch(step)  # pauses the run at a limit of its budget, or resumes it if the work fits again

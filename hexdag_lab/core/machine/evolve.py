@@ -27,11 +27,11 @@ from hexdag_lab.core.votes.policies.tool_vote import ToolVote
 
 from . import events as ev
 from .budget.item_costs import expected_cost
-from .budget.limits import charge, clocked
+from .budget.limits import charge, update_clock
 from .case_tests import evolve_tests
 from .discussion.evolve_turns import TURNS
-from .execution.cleanup import cleanup_ready, cleanups_in, run_ending, without_rest
-from .execution.concurrency import dequeue, queued
+from .execution.cleanup import cleanups_in, run_ending, update_cleanup_nodes, without_rest
+from .execution.concurrency import dequeue, enqueue
 from .execution.evolve_execution import (
     items_reported,
     lease_awaited,
@@ -40,14 +40,14 @@ from .execution.evolve_execution import (
     node_checkpointed,
     node_moved,
     node_moving,
-    on_their_way,
     shard_changed,
     with_preview,
-    without_ended,
+    without_ended_claims,
+    without_ended_moves,
 )
-from .execution.holds import HOLDS, with_freed, with_new_time
+from .execution.holds import HOLDS, enqueue_freed_nodes, with_new_time
 from .execution.pruning import results_pruned
-from .execution.readiness import counted_below, lacks, recounted, with_downs
+from .execution.readiness import lacks, non_cleanup_dependents, recount_upstreams, with_downs
 from .model_calls.evolve_calls import CALL_FOLLOW_UPS, CALLS
 from .model_calls.ledger import CallLedger
 from .notes.evolve_notes import NOTE_FOLLOW_UPS, NOTES
@@ -57,7 +57,14 @@ from .proposals.tool_ledger import ToolLedger, accounts_of
 from .queues import evolve_polls, evolve_queue, evolve_watches
 from .queues.state import QueueState
 from .queues.table import is_source
-from .reuse.evolve_reuse import made, node_kept, node_reused, results_missed, results_sought, tried
+from .reuse.evolve_reuse import (
+    node_kept,
+    node_reused,
+    results_missed,
+    results_sought,
+    with_attempt_recipe,
+    with_result_recipe,
+)
 from .state import RunState, Version
 from .steps import evolve_cases, evolve_repeats
 from .steps.evolve_restarts import RESTARTS
@@ -87,7 +94,7 @@ def evolve(state: RunState, event: ev.AnyEvent) -> RunState:
     is_working = new_state.at_work > 0 and new_state.status is RunStatus.RUNNING
     is_clock_running = new_state.since is not None
     if is_working != is_clock_running:
-        new_state = clocked(new_state, stopped=event.at, since=event.at if is_working else None)
+        new_state = update_clock(new_state, stopped=event.at, since=event.at if is_working else None)
     # Remember the last event that agents get, and the last one that told something new about durations or failures.
     last_for_agents = event.seq if is_hooked(new_state, event) else state.hookable
     last_measurement = event.at if kind in _MEASURING else state.measured
@@ -113,14 +120,14 @@ def _follow_up_scheduling(old_state: RunState, state: RunState, event: ev.AnyEve
     if (state.steps.parked or state.steps.given_up) and state.nodes is not old_state.nodes:
         state = without_ended_waits(state)
     if state.moves:
-        state = on_their_way(state)
+        state = without_ended_moves(state)
     if state.claims:
-        state = without_ended(old_state, state)
+        state = without_ended_claims(old_state, state)
     # Queue the nodes that were held back for an agent or for an approved change, and the clean-up nodes that are due.
     if old_state.holds or old_state.unapplied:
-        state = with_freed(old_state, state, event)
+        state = enqueue_freed_nodes(old_state, state, event)
     if state.cleanups:
-        state = cleanup_ready(state)
+        state = update_cleanup_nodes(state)
     return state
 
 
@@ -208,7 +215,7 @@ def _run_started(state: RunState, event: ev.RunStarted) -> RunState:
             )  # fmt: skip
     left = sum(record.state not in SETTLED for record in records.values())
     state = state._replace(nodes=type(state.nodes)(records), left=left)
-    return queued(state, [name for name, record in records.items() if not record.unsent and not record.result])
+    return enqueue(state, [name for name, record in records.items() if not record.unsent and not record.result])
 
 
 def _run_attached(state: RunState, event: ev.RunAttached) -> RunState:
@@ -227,11 +234,11 @@ def _run_attached(state: RunState, event: ev.RunAttached) -> RunState:
             nodes = nodes.set(name, record._replace(state=NodeState.READY, result=None, why="its result was not kept"))
             left += 1
     hooks = state.hooks.without(event.absent)
-    state = clocked(state, state.at, None)  # the run made no progress in between
+    state = update_clock(state, state.at, None)  # the run made no progress in between
     state = state._replace(nodes=nodes, left=left, outstanding=0, frontier=None, lanes=FrozenDict(), hooks=hooks)
     state = state._replace(held=FrozenDict(), claims=FrozenDict(), unstored=())
     state = with_new_time(_cancel_trials(state, "the controller changed"), event.at)  # its agents are called again
-    return _reopened(recounted(state, state.nodes), event.again)
+    return _reopened(recount_upstreams(state, state.nodes), event.again)
 
 
 def _results_lost(state: RunState, event: ev.ResultsLost) -> RunState:
@@ -278,7 +285,7 @@ def _pool_offered(state: RunState, event: ev.PoolOffered) -> RunState:
     state = state._replace(
         slots=event.slots, lookahead=event.lookahead, capabilities=event.capabilities, regions=event.regions
     )
-    return queued(state, [name for name, record in state.nodes.items() if not record.submitted and not record.unsent])
+    return enqueue(state, [name for name, record in state.nodes.items() if not record.submitted and not record.unsent])
 
 
 # -- attempts
@@ -293,7 +300,7 @@ def _submitted(state: RunState, event: ev.AttemptsSubmitted) -> RunState:
     submitted_upstreams = Counter[str]()  # dependent -> how many of its upstreams this event submits
     for name, fence in event.nodes:
         new_records[name] = _submitted_record(state, name, fence)
-        submitted_upstreams.update(counted_below(state, name))
+        submitted_upstreams.update(non_cleanup_dependents(state, name))
     for dependent, count in submitted_upstreams.items():
         record = new_records.get(dependent) or state.nodes[dependent]
         new_records[dependent] = record._replace(unsent=record.unsent - count)
@@ -301,7 +308,7 @@ def _submitted(state: RunState, event: ev.AttemptsSubmitted) -> RunState:
     submitted_nodes = [name for name, _ in event.nodes]
     state = dequeue(state, event.taken, event.from_lanes, submitted_nodes)
     state = state._replace(nodes=state.nodes.update(new_records), outstanding=state.outstanding + len(event.nodes))
-    return queued(state, freed_nodes)
+    return enqueue(state, freed_nodes)
 
 
 def _submitted_record(state: RunState, name: str, fence: int) -> NodeRecord:
@@ -314,7 +321,7 @@ def _submitted_record(state: RunState, name: str, fence: int) -> NodeRecord:
         fence=fence,
         earlier=earlier_starts,
         code=state.dag.entries[name].spec.code.digest.hex(),
-        reuse=tried(state, name),  # what the result will be made from, for the cache
+        reuse=with_attempt_recipe(state, name),  # what the result will be made from, for the cache
         chained=record.unmet > 0,  # it waits in the pool for an upstream
         saw=record.sees or state.version,  # the version that its `ctx.dag` shows
         # What belonged to the last submission is reset.
@@ -328,7 +335,7 @@ def _withdrawn(state: RunState, event: ev.AttemptsWithdrawn) -> RunState:
         nodes = nodes.set(name, nodes[name]._replace(submitted=False, state=NodeState.WAITING, why=event.why))
     held = state.held.without(event.nodes)
     state = state._replace(nodes=nodes, outstanding=state.outstanding - len(event.nodes), held=held)
-    return recounted(state, with_downs(state.dag, event.nodes))
+    return recount_upstreams(state, with_downs(state.dag, event.nodes))
 
 
 def _node_started(state: RunState, event: ev.NodeStarted) -> RunState:
@@ -395,7 +402,7 @@ def _node_succeeded(state: RunState, event: ev.NodeSucceeded) -> RunState:
         record = record._replace(started=record.started + 1, begun=1)
     new_records = {event.node: _succeeded_record(state, record, event)}
     ready_nodes = []
-    for name in counted_below(state, event.node):
+    for name in non_cleanup_dependents(state, event.node):
         dependent = state.nodes[name]
         unmet = dependent.unmet - 1  # its upstreams that are still unfinished
         if unmet == 0 and dependent.state is NodeState.WAITING:
@@ -415,7 +422,7 @@ def _node_succeeded(state: RunState, event: ev.NodeSucceeded) -> RunState:
         produced=state.produced + event.result.size,
         **charges,
     )
-    return queued(state, ready_nodes)
+    return enqueue(state, ready_nodes)
 
 
 def _succeeded_record(state: RunState, record: NodeRecord, event: ev.NodeSucceeded) -> NodeRecord:
@@ -429,7 +436,7 @@ def _succeeded_record(state: RunState, record: NodeRecord, event: ev.NodeSucceed
         output=event.output,
         worker=event.worker or record.worker,
         version=event.version,
-        reuse=made(state, record.reuse, event.seq),  # what the result was made from, for the cache
+        reuse=with_result_recipe(state, record.reuse, event.seq),  # what the result was made from, for the cache
         # What belonged to the way there is reset.
         submitted=False, why="", failure=None, changed_file="", saved=None, waits_for="", place="",
     )  # fmt: skip
@@ -455,7 +462,7 @@ def _node_retrying(state: RunState, event: ev.NodeRetrying) -> RunState:
     )
     if event.due is not None:
         state = state._replace(dues=FrozenDict({**state.dues, event.node: event.due}))
-    return _reopened(recounted(state, with_downs(state.dag, [event.node])), [event.node])
+    return _reopened(recount_upstreams(state, with_downs(state.dag, [event.node])), [event.node])
 
 
 def _remaking(state: RunState, names: Iterable[str]) -> RunState:
@@ -475,7 +482,7 @@ def _reopened(state: RunState, names: Iterable[str]) -> RunState:
 def _retry_due(state: RunState, event: ev.RetryDue) -> RunState:
     dues = state.dues.without([event.node])
     state = state._replace(dues=dues, nodes=state.nodes.set(event.node, state.nodes[event.node]._replace(due=None)))
-    return queued(state, [event.node])
+    return enqueue(state, [event.node])
 
 
 def _node_failed(state: RunState, event: ev.NodeFailed) -> RunState:
@@ -487,8 +494,8 @@ def _node_failed(state: RunState, event: ev.NodeFailed) -> RunState:
     nodes = state.nodes.set(event.node, failed)
     state = state._replace(outstanding=state.outstanding - record.submitted, left=state.left - 1)
     if failed.excused:
-        return recounted(state._replace(nodes=nodes), state.dag.dependents(event.node))
-    for down in counted_below(state, event.node):
+        return recount_upstreams(state._replace(nodes=nodes), state.dag.dependents(event.node))
+    for down in non_cleanup_dependents(state, event.node):
         nodes = nodes.set(down, nodes[down]._replace(unsent=nodes[down].unsent + record.submitted))
     return state._replace(nodes=nodes)
 
@@ -510,7 +517,7 @@ def _node_skipped(state: RunState, event: ev.NodeSkipped) -> RunState:
     )
     nodes = state.nodes.set(event.node, skipped)
     state = state._replace(nodes=nodes, outstanding=state.outstanding - record.submitted, left=state.left - 1)
-    return recounted(state, state.dag.dependents(event.node))
+    return recount_upstreams(state, state.dag.dependents(event.node))
 
 
 def _nodes_skipped(state: RunState, event: ev.NodesSkipped) -> RunState:
@@ -522,7 +529,7 @@ def _nodes_skipped(state: RunState, event: ev.NodesSkipped) -> RunState:
             nodes = nodes.set(name, record._replace(state=NodeState.SKIPPED, due=None, waits_for="", why=why))
             left -= 1
     dues = state.dues.without(event.nodes)
-    return recounted(state._replace(nodes=nodes, left=left, dues=dues), with_downs(state.dag, event.nodes))
+    return recount_upstreams(state._replace(nodes=nodes, left=left, dues=dues), with_downs(state.dag, event.nodes))
 
 
 def _nodes_blocked(state: RunState, event: ev.NodesBlocked) -> RunState:
@@ -536,7 +543,7 @@ def _nodes_blocked(state: RunState, event: ev.NodesBlocked) -> RunState:
         )
     dues = state.dues.without(event.nodes)
     state = state._replace(nodes=nodes, outstanding=outstanding, left=state.left - len(event.nodes), dues=dues)
-    return recounted(state, with_downs(state.dag, event.nodes))
+    return recount_upstreams(state, with_downs(state.dag, event.nodes))
 
 
 def _wave_completed(state: RunState, event: ev.WaveCompleted) -> RunState:
@@ -553,7 +560,7 @@ def _node_suspended(state: RunState, event: ev.NodeSuspended) -> RunState:
     state = state._replace(
         nodes=state.nodes.set(event.node, record), outstanding=state.outstanding - 1, waiters=waiters
     )
-    return recounted(state, state.dag.dependents(event.node))
+    return recount_upstreams(state, state.dag.dependents(event.node))
 
 
 def _node_resumed(state: RunState, event: ev.NodeResumed) -> RunState:
@@ -567,7 +574,7 @@ def _node_resumed(state: RunState, event: ev.NodeResumed) -> RunState:
         why=f"{event.decision}: goes on",
     )
     state = state._replace(nodes=state.nodes.set(event.node, record))
-    return recounted(state, with_downs(state.dag, [event.node]))
+    return recount_upstreams(state, with_downs(state.dag, [event.node]))
 
 
 # -- questions

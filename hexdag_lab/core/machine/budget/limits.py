@@ -19,7 +19,7 @@ from .case_costs import money_for_next_case, promised_to_cases
 from .item_costs import remaining_cost
 
 
-def clocked(state: RunState, stopped: float, since: float | None) -> RunState:
+def update_clock(state: RunState, stopped: float, since: float | None) -> RunState:
     """Adds the running time up to `stopped` to the budget's clock, and restarts that at `since`, unless None."""
     ran = state.ran if state.since is None else state.ran + max(0.0, stopped - state.since)
     return state._replace(ran=ran, since=since)

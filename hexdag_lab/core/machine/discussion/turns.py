@@ -126,7 +126,7 @@ def follow_up(step: Step, before: RunState) -> None:
                 _ask_for_repairs(step, event.node)
             elif isinstance(event, ev.BallotCast | ev.ProposalRejected | ev.CaseTestEnded):
                 _ask_for_revision(step, step.state.proposals[event.proposal])
-    drop_needless(step)
+    drop_needless_turns(step)
     if step.state.discussion.turns is not before.discussion.turns:
         asked = awaited_replies(before)
         step.effects += [ask for ask in awaited_replies(step.state) if ask not in asked]
@@ -199,7 +199,7 @@ def _end_over_limit(step: Step, agent: str, why: str) -> None:
     step.emit(ev.TurnEnded, agent=agent, turn=step.state.seq, state="over limit", why=why)
 
 
-def drop_needless(step: Step) -> None:
+def drop_needless_turns(step: Step) -> None:
     """End the turns that nobody needs any more."""
     for turn in step.state.discussion.open:
         if why := _why_needless(step.state, turn):

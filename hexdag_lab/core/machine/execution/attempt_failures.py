@@ -20,7 +20,7 @@ from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.machine.steps import stuck_retries
 from hexdag_lab.core.runs.run import SETTLED, Failure, NodeRecord, NodeState, is_final, retry_delay
 
-from .readiness import counted_below, lacks
+from .readiness import lacks, non_cleanup_dependents
 
 FAULTS = frozenset({NodeState.FAILED, NodeState.BLOCKED, NodeState.CANCELLED})  #: states that block the downstreams
 MOST_LOST = 3  #: a node whose attempts are lost more often than this is held to kill its workers
@@ -129,7 +129,9 @@ def _fail(step: Step, node: str, failure: Failure, seconds: float) -> None:
 def _unsettled_below(state: RunState, node: str) -> frozenset[str]:
     """All nodes that wait for a node, direct and indirect. A node that has its own result still serves its
     downstreams."""
-    return reached([node], lambda up: (n for n in counted_below(state, up) if state.nodes[n].state not in SETTLED))
+    return reached(
+        [node], lambda up: (n for n in non_cleanup_dependents(state, up) if state.nodes[n].state not in SETTLED)
+    )
 
 
 @of_current_attempt

@@ -49,7 +49,7 @@ from .evolve_execution import with_preview
 from .holds import HeldNodes, holders, may_hold_below
 from .locks import to_claim
 from .lost_results import lost as lost_results
-from .lost_results import make_again, needed
+from .lost_results import needed, recompute
 from .readiness import current_wave
 
 #: None, which clean-up gets where there is no result
@@ -65,7 +65,7 @@ def dispatch(step: Step, message: ms.Dispatch) -> None:
     # Results that were only in the memory of lost workers are computed again, if they are still needed.
     if step.state.lost and step.state.status is RunStatus.RUNNING:
         needed_nodes = needed(step.state, lost_results(step.state))
-        make_again(step, needed_nodes)
+        recompute(step, needed_nodes)
     _record_completed_waves(step)
     if step.state.status is RunStatus.RUNNING:
         _submit(step)

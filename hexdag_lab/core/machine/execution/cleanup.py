@@ -16,8 +16,8 @@ from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.state import Ending, RunState
 from hexdag_lab.core.runs.run import SETTLED, NodeState, RunStatus
 
-from .concurrency import occupy_lanes, queued
-from .readiness import recounted, with_downs
+from .concurrency import enqueue, occupy_lanes
+from .readiness import recount_upstreams, with_downs
 
 _IDLE = (NodeState.WAITING, NodeState.READY)
 
@@ -36,7 +36,7 @@ def cleanups_after(state: RunState, change: Changeset) -> FrozenDict[str]:
     return FrozenDict(dict.fromkeys([*kept, *touched], ""))
 
 
-def cleanup_ready(state: RunState) -> RunState:
+def update_cleanup_nodes(state: RunState) -> RunState:
     """Makes each clean-up node ready if all nodes upstream of it have ended, and waiting otherwise."""
     found, nodes, ready, again = dict(state.cleanups), state.nodes, [], []
     for name, open_ in state.cleanups.items():
@@ -56,7 +56,7 @@ def cleanup_ready(state: RunState) -> RunState:
     if nodes is state.nodes and found == state.cleanups:
         return state
     state = state._replace(nodes=nodes, cleanups=FrozenDict(found), left=state.left + len(again))
-    return queued(recounted(state, with_downs(state.dag, again)) if again else state, ready)
+    return enqueue(recount_upstreams(state, with_downs(state.dag, again)) if again else state, ready)
 
 
 def _is_open(state: RunState, name: str) -> bool:
@@ -102,4 +102,4 @@ def without_rest(state: RunState, by: str, kept: Collection[str] = ()) -> RunSta
         nodes=nodes, left=len(kept), outstanding=len(at_work), held=FrozenDict(), frontier=None, lanes=FrozenDict(),
         dues=FrozenDict({name: due for name, due in state.dues.items() if name in kept}),
     )  # fmt: skip
-    return occupy_lanes(recounted(state, nodes), at_work)
+    return occupy_lanes(recount_upstreams(state, nodes), at_work)

@@ -49,18 +49,18 @@ def at_work(state: RunState, lane: str) -> tuple[str, ...]:
     return tuple(name for name in names if (rec := state.nodes.get(name)) is not None and rec.submitted)
 
 
-def turn(state: RunState, name: str) -> tuple[int, ...]:
+def priority_of(state: RunState, name: str) -> tuple[int, ...]:
     """A node's place in the queue: nodes on the critical path first; with waves, nodes of the first wave."""
     level = state.dag.level(name)
     return (level,) if state.schedule == "waves" else (-state.ranks[name], level)
 
 
-def queued(state: RunState, names: Iterable[str]) -> RunState:
+def enqueue(state: RunState, names: Iterable[str]) -> RunState:
     """Return the state with these nodes queued for submission, each in its lane."""
     entries_by_lane: dict[str, list[HeapItem]] = {}
     for name in names:
         lane = lane_of(state, state.dag.entries[name].spec)
-        entry = (turn(state, name), name)
+        entry = (priority_of(state, name), name)
         entries_by_lane.setdefault(lane, []).append(entry)
     # The lane `MAIN` has a field of its own in the state.
     if main_entries := entries_by_lane.pop(MAIN, None):
@@ -116,7 +116,7 @@ def requeued(state: RunState, agent: str) -> RunState:
     """Moves an agent's nodes to their new lanes, after it has become `serial` or has ceased to be."""
     own = {name: rec for name, rec in state.nodes.items() if state.dag.entries[name].spec.agent == agent}
     state = occupy_lanes(state, [name for name, rec in own.items() if rec.submitted])
-    return queued(state, [name for name, rec in own.items() if not rec.submitted and not rec.unsent])
+    return enqueue(state, [name for name, rec in own.items() if not rec.submitted and not rec.unsent])
 
 
 class Taken(NamedTuple):

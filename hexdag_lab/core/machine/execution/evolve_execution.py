@@ -17,8 +17,8 @@ from hexdag_lab.core.runs.run import SETTLED, Bookmark, Claim, NodeRecord, NodeS
 from hexdag_lab.core.runs.shards import ShardTable
 from hexdag_lab.core.runs.value import ValueRef
 
-from .concurrency import queued
-from .readiness import recounted, with_downs
+from .concurrency import enqueue
+from .readiness import recount_upstreams, with_downs
 
 
 def node_checkpointed(state: RunState, e: ev.NodeCheckpointed) -> RunState:
@@ -79,7 +79,7 @@ def node_moved(state: RunState, e: ev.NodeMoved) -> RunState:
     if old.submitted:
         rec = rec._replace(state=NodeState.WAITING, why=f"moves to {e.to or 'another worker'}")
     state = state._replace(nodes=state.nodes.set(e.node, rec), outstanding=state.outstanding - old.submitted)
-    return recounted(state, with_downs(state.dag, [e.node]))
+    return recount_upstreams(state, with_downs(state.dag, [e.node]))
 
 
 def _sent_away(rec: NodeRecord, to: str) -> NodeRecord:
@@ -87,7 +87,7 @@ def _sent_away(rec: NodeRecord, to: str) -> NodeRecord:
     return rec._replace(place=to, leaves="" if to else rec.worker)
 
 
-def on_their_way(state: RunState) -> RunState:
+def without_ended_moves(state: RunState) -> RunState:
     """Drops the pending moves of nodes whose attempt has ended."""
     left = {name: moving for name, moving in state.moves.items() if _runs(state, name)}
     return state if len(left) == len(state.moves) else state._replace(moves=FrozenDict(left))
@@ -104,7 +104,7 @@ def leases_claimed(state: RunState, e: ev.LeasesClaimed) -> RunState:
 
 def lease_held(state: RunState, e: ev.LeaseHeld) -> RunState:
     held = state.claims[e.node]._replace(held=True, holder="")
-    return queued(state._replace(claims=FrozenDict({**state.claims, e.node: held})), [e.node])
+    return enqueue(state._replace(claims=FrozenDict({**state.claims, e.node: held})), [e.node])
 
 
 def lease_awaited(state: RunState, e: ev.LeaseAwaited) -> RunState:
@@ -112,13 +112,13 @@ def lease_awaited(state: RunState, e: ev.LeaseAwaited) -> RunState:
     return state._replace(claims=FrozenDict({**state.claims, e.node: waiting}))
 
 
-def without_ended(before: RunState, after: RunState) -> RunState:
+def without_ended_claims(before: RunState, after: RunState) -> RunState:
     """Drops the lease claims of ended attempts, and of nodes that are no longer about to run."""
     kept = {node: claim for node, claim in after.claims.items() if _lasts(node, claim, before, after)}
     if len(kept) == len(after.claims):
         return after
     back = [node for node in after.claims if node not in kept and _may_claim_again(node, after)]
-    return queued(after._replace(claims=FrozenDict(kept)), back)
+    return enqueue(after._replace(claims=FrozenDict(kept)), back)
 
 
 def _lasts(node: str, claim: Claim, before: RunState, after: RunState) -> bool:

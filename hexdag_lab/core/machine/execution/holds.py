@@ -22,7 +22,7 @@ from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.core.votes.agent import Seat
 
-from .concurrency import queued
+from .concurrency import enqueue
 
 #: the events that agents see, and that are about a node
 NODE_EVENTS = frozenset(
@@ -170,7 +170,7 @@ def _needed_for(state: RunState, nodes: Iterable[str]) -> set[str]:
     return awaited
 
 
-def with_freed(before: RunState, after: RunState, event: ev.AnyEvent) -> RunState:
+def enqueue_freed_nodes(before: RunState, after: RunState, event: ev.AnyEvent) -> RunState:
     """Queues the nodes again that `event` may have freed from a hold. Those still held are dropped later."""
     freed = set[str]()
     if isinstance(event, ev.HoldEnded):
@@ -179,7 +179,7 @@ def with_freed(before: RunState, after: RunState, event: ev.AnyEvent) -> RunStat
         freed |= _below(before.dag, {hold.node for hold in before.holds})
     if type(event) in _FREEING_FROM_CHANGE:
         freed.update(node for proposal in _holding_changes(before) for node in proposal.holds)
-    return queued(after, sorted(node for node in freed if _is_idle(after, node))) if freed else after
+    return enqueue(after, sorted(node for node in freed if _is_idle(after, node))) if freed else after
 
 
 def _is_idle(state: RunState, node: str) -> bool:

@@ -51,7 +51,7 @@ def _has_use(state: RunState, name: str, again: set[str]) -> bool:
     return any(down in again or state.nodes[down].state not in SETTLED for down in state.dag.dependents(name))
 
 
-def make_again(step: Step, names: tuple[str, ...]) -> None:
+def recompute(step: Step, names: tuple[str, ...]) -> None:
     """Run nodes again whose results are lost."""
     for name in names:
         step.take_back_below(name, f"upstream {name} runs again")
@@ -60,5 +60,5 @@ def make_again(step: Step, names: tuple[str, ...]) -> None:
 
 def want(step: Step, m: ms.Want) -> None:
     """Has the lost results among those that a person asks for computed again."""
-    make_again(step, tuple(sorted(set(lost(step.state)).intersection(m.nodes))))
+    recompute(step, tuple(sorted(set(lost(step.state)).intersection(m.nodes))))
     step.reply(True)

@@ -19,7 +19,7 @@ from hexdag_lab.core.dag.dag import Dag, Entry
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.run import SETTLED, NodeRecord, NodeState
 
-from .concurrency import queued
+from .concurrency import enqueue
 
 
 def with_downs(dag: Dag, names: Iterable[str]) -> set[str]:
@@ -30,13 +30,13 @@ def with_downs(dag: Dag, names: Iterable[str]) -> set[str]:
     return found
 
 
-def counted_below(state: RunState, node: str) -> frozenset[str]:
+def non_cleanup_dependents(state: RunState, node: str) -> frozenset[str]:
     """The direct downstreams of a node that count their upstreams; clean-up nodes do not."""
     downs = state.dag.dependents(node)
     return downs - state.cleanups.keys() if state.cleanups else downs
 
 
-def recounted(state: RunState, names: Iterable[str]) -> RunState:
+def recount_upstreams(state: RunState, names: Iterable[str]) -> RunState:
     """Return the state with `unmet`, `unsent` and the state of these nodes derived again from their upstreams.
 
     The nodes that may now be submitted are queued. If a node becomes settled or unsettled, its dependents follow.
@@ -60,7 +60,7 @@ def recounted(state: RunState, names: Iterable[str]) -> RunState:
             unsettled_count += -1 if is_settled else 1
             for dependent in dag.dependents(name):
                 heappush(pending_nodes, (dag.level(dependent), dependent))
-    return queued(state._replace(nodes=nodes, left=unsettled_count), nodes_to_queue)
+    return enqueue(state._replace(nodes=nodes, left=unsettled_count), nodes_to_queue)
 
 
 def _recount_node(dag: Dag, nodes: Mapping[str, NodeRecord], name: str, record: NodeRecord) -> NodeRecord:

@@ -13,7 +13,7 @@ from typing import Any
 from hexdag_lab.core.base.wording import counted
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.machine import events as ev
-from hexdag_lab.core.machine.execution.concurrency import queued
+from hexdag_lab.core.machine.execution.concurrency import enqueue
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.inputs import readers
 from hexdag_lab.core.runs.model_calls import FREE, dollars
@@ -71,7 +71,7 @@ def _expected(state: RunState, e: ev.SpendingExpected) -> RunState:
 def _without_holds(state: RunState, nodes: Collection[str]) -> RunState:
     freed = [name for name in state.ledger.holds if name in nodes and name in state.nodes]
     state = state._replace(ledger=state.ledger._replace(holds=state.ledger.holds.without(nodes)))
-    return queued(state, [name for name in freed if not state.nodes[name].submitted and not state.nodes[name].unsent])
+    return enqueue(state, [name for name in freed if not state.nodes[name].submitted and not state.nodes[name].unsent])
 
 
 def guard_new_passes(state: RunState, e: ev.VersionCommitted) -> RunState:

@@ -10,7 +10,7 @@ from typing import Any
 
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.machine import events as ev
-from hexdag_lab.core.machine.execution.readiness import recounted, with_downs
+from hexdag_lab.core.machine.execution.readiness import recount_upstreams, with_downs
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.steps.evolve_restarts import only_noted, restart_kinds
 from hexdag_lab.core.runs.notes import Looks, NodeNotes
@@ -33,7 +33,7 @@ def _note_missed(state: RunState, e: ev.NoteMissed) -> RunState:
     notes = old.notes.before_last_look()
     rec = old._replace(state=NodeState.WAITING, submitted=False, why=e.why, saved=None, waits_for="", notes=notes)
     state = state._replace(nodes=state.nodes.set(e.node, rec), outstanding=state.outstanding - old.submitted)
-    return recounted(state, with_downs(state.dag, [e.node]))
+    return recount_upstreams(state, with_downs(state.dag, [e.node]))
 
 
 def _run_started(before: RunState, state: RunState, e: ev.RunStarted) -> RunState:

@@ -23,7 +23,7 @@ from hexdag_lab.core.dag.subgraphs import remaining
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.execution.cleanup import cleanups_after
 from hexdag_lab.core.machine.execution.concurrency import occupy_lanes
-from hexdag_lab.core.machine.execution.readiness import current_wave, recounted, with_downs
+from hexdag_lab.core.machine.execution.readiness import current_wave, recount_upstreams, with_downs
 from hexdag_lab.core.machine.state import RunState, Version
 from hexdag_lab.core.runs.inputs import inputs_after, readers
 from hexdag_lab.core.runs.items import ItemRecord
@@ -179,7 +179,7 @@ def _update_scheduler(state: RunState, change: Changeset, reopened_nodes: set[st
     nodes_to_recount.update(reopened_nodes, change.results)
     if state.schedule == "waves":  # the queue is in the order of waves, and any node may be in another wave now
         nodes_to_recount = set(dag.entries)
-    state = recounted(state, with_downs(dag, nodes_to_recount))
+    state = recount_upstreams(state, with_downs(dag, nodes_to_recount))
 
     # A changed node that stays in the pool may now count against another limit on concurrency.
     state = occupy_lanes(state, [name for name in change.changed if state.nodes[name].submitted])

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from hexdag_lab.core.base.persistent.packed import PackedMap
 from hexdag_lab.core.machine import events as ev
-from hexdag_lab.core.machine.execution.readiness import recounted, with_downs
+from hexdag_lab.core.machine.execution.readiness import recount_upstreams, with_downs
 from hexdag_lab.core.machine.proposals.evolve_versions import untried
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.steps.evolve_restarts import count_poll
@@ -35,7 +35,7 @@ def poll_started(state: RunState, e: ev.PollStarted) -> RunState:
         rec = untried(state.nodes[name])._replace(state=NodeState.WAITING, why="", result=None, failure=None)
         rec = rec._replace(saved=None, waits_for="", decision=None, items=rec.items.forgotten())
         state = state._replace(nodes=state.nodes.set(name, rec), left=state.left + 1)
-    state = recounted(state, with_downs(state.dag, names))
+    state = recount_upstreams(state, with_downs(state.dag, names))
     return _with_polls(state, queue_of(state).polls._replace(is_under_way=True, is_requested=False, began_at=e.at))
 
 

@@ -6,8 +6,8 @@ from hexdag_lab.core.base.persistent.overlay import LayeredMap
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.keys import reusable
 from hexdag_lab.core.machine import events as ev
-from hexdag_lab.core.machine.execution.concurrency import queued
-from hexdag_lab.core.machine.execution.readiness import recounted
+from hexdag_lab.core.machine.execution.concurrency import enqueue
+from hexdag_lab.core.machine.execution.readiness import recount_upstreams
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.reuse import UNUSED, Reuse
 from hexdag_lab.core.runs.run import NodeRecord, NodeState
@@ -15,7 +15,7 @@ from hexdag_lab.core.runs.run import NodeRecord, NodeState
 from .cache_inputs import completed, recipe_of
 
 
-def tried(state: RunState, name: str) -> Reuse:
+def with_attempt_recipe(state: RunState, name: str) -> Reuse:
     """Record the recipe of a submitted node, if its result may be reused."""
     known, wanted = state.nodes[name].reuse, reusable(state.dag.entries[name].spec)
     if not wanted and known.recipe is None:
@@ -23,7 +23,7 @@ def tried(state: RunState, name: str) -> Reuse:
     return known._replace(recipe=recipe_of(state, name) if wanted else None)
 
 
-def made(state: RunState, known: Reuse, seq: int) -> Reuse:
+def with_result_recipe(state: RunState, known: Reuse, seq: int) -> Reuse:
     """Record the recipe of a new result."""
     if known.recipe is None:
         return UNUSED._replace(why=known.why) if known.why else UNUSED
@@ -75,7 +75,7 @@ def results_missed(state: RunState, e: ev.ResultsMissed) -> RunState:
         nodes = nodes.set(name, rec._replace(reuse=known._replace(asked="")))
         if known.asked and not rec.submitted and not rec.unsent:
             back.append(name)
-    return queued(state._replace(nodes=nodes), back)
+    return enqueue(state._replace(nodes=nodes), back)
 
 
 def node_reused(state: RunState, e: ev.NodeReused) -> RunState:
@@ -87,4 +87,4 @@ def node_reused(state: RunState, e: ev.NodeReused) -> RunState:
         code="",  # no attempt has made this result
     )  # fmt: skip
     state = state._replace(nodes=state.nodes.set(e.node, done), left=state.left - 1)
-    return recounted(state, state.dag.dependents(e.node))
+    return recount_upstreams(state, state.dag.dependents(e.node))

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 from hexdag_lab.core.machine import events as ev
-from hexdag_lab.core.machine.execution.readiness import recounted, with_downs
+from hexdag_lab.core.machine.execution.readiness import recount_upstreams, with_downs
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.run import SETTLED, NodeState
 from hexdag_lab.core.runs.steps import StepOutcome
@@ -276,7 +276,7 @@ def _node_parked(state: RunState, e: ev.NodeParked) -> RunState:
     if not e.gave_up:
         return state._replace(steps=steps._replace(parked=steps.parked | {e.node}))
     state = state._replace(steps=steps._replace(given_up=steps.given_up | {e.node}), outstanding=state.outstanding - 1)
-    return recounted(state, state.dag.dependents(e.node))
+    return recount_upstreams(state, state.dag.dependents(e.node))
 
 
 def _node_unparked(state: RunState, e: ev.NodeUnparked) -> RunState:
@@ -286,7 +286,7 @@ def _node_unparked(state: RunState, e: ev.NodeUnparked) -> RunState:
     if state.dag.nodes[e.node].each is None:  # it may have waited as a map
         rec = rec._replace(items=rec.items.reopened().uncounted())
     state = state._replace(nodes=state.nodes.set(e.node, rec._replace(state=NodeState.READY)))
-    return recounted(state, with_downs(state.dag, [e.node]))
+    return recount_upstreams(state, with_downs(state.dag, [e.node]))
 
 
 def _slot_awaited(state: RunState, e: ev.SlotAwaited) -> RunState:
