@@ -239,6 +239,6 @@ def test_nothing_is_held_for_runs_that_are_over(dask_lab: hx.Lab, witness: Path,
     until(lambda: not {run for run, node, _ in pool._attempts.needed if node != "array"})
     until(lambda: len(pool._attempts.needed) <= 2, "only results that were not to be kept")
     assert not pool._versions.runs
-    pool._forget()
+    pool._forget_ended_runs()
     assert not pool._attempts._tasks
     assert set(pool._attempts._records) == set(pool._attempts.needed)

@@ -45,7 +45,7 @@ def tasks(count: int) -> list[Task]:
 
 
 def begins(attempts: Attempts, attempt: Any, worker: str) -> Started:
-    return attempts.began(attempt, Started(0.0, attempt[1], attempt[2], worker))
+    return attempts.note_start(attempt, Started(0.0, attempt[1], attempt[2], worker))
 
 
 def state(attempts: Attempts, attempt: Any) -> AttemptState:
@@ -65,7 +65,7 @@ def test_a_queues_old_attempts_are_forgotten_unless_they_run_or_are_needed(node,
         attempts.add(f"key-{fence}", [recurring], Future())
         begins(attempts, recurring.id, "w0")
         if fence != 1:
-            attempts.succeeded(recurring.id, "w0")
+            attempts.note_success(recurring.id, "w0")
         if fence != 2:
             attempts.release([recurring.id])
     latest = range(2 * MAX_RECURRING, 3 * MAX_RECURRING)
@@ -85,11 +85,11 @@ def test_the_state_of_an_attempt_follows_from_its_reports() -> None:
     assert state(attempts, FIT) is S.SUBMITTED
     begins(attempts, FIT, "w0")
     assert (state(attempts, FIT), attempts.nodes()) == (S.RUNNING, {"w0": ["fit"]})
-    assert attempts.succeeded(FIT, "w0") == "code"
+    assert attempts.note_success(FIT, "w0") == "code"
     assert (state(attempts, FIT), attempts.nodes()) == (S.SUCCEEDED, {})
     begins(attempts, FIT, "w1")
     assert state(attempts, FIT) is S.REPEATING
-    assert attempts.succeeded(FIT, "w1") == "", "only its first duration is recorded"
+    assert attempts.note_success(FIT, "w1") == "", "only its first duration is recorded"
     assert state(attempts, FIT) is S.SUCCEEDED
 
 
@@ -122,12 +122,12 @@ class Reports(RuleBasedStateMachine):
 
     @rule(attempt=attempts, worker=st.sampled_from(["w0", "w1"]))
     def succeeds(self, attempt: Any, worker: str) -> None:
-        self.pool.hear(attempt, 1.0)
-        self.pool.succeeded(attempt, worker)
+        self.pool.note_report(attempt, 1.0)
+        self.pool.note_success(attempt, worker)
 
     @rule(attempt=attempts)
     def ends(self, attempt: Any) -> None:
-        self.pool.ended(attempt)
+        self.pool.note_end(attempt)
         self.pool.release([attempt])
 
     @rule(attempt=attempts)
@@ -136,7 +136,7 @@ class Reports(RuleBasedStateMachine):
 
     @rule(key=st.sampled_from(["bundle", "single"]))
     def is_dropped(self, key: str) -> None:
-        self.pool.dropped(self.pool.of_tasks([key]), "w0")
+        self.pool.note_dropped(self.pool.of_tasks([key]), "w0")
 
     @rule(live=st.booleans())
     def is_forgotten(self, live: bool) -> None:
@@ -168,7 +168,7 @@ def test_an_attempt_that_begins_twice_was_run_again_by_the_pool() -> None:
     assert (begins(attempts, FIT, "w0").repeat, begins(attempts, REPORT, "w0").repeat) == (0, 0)
     again = begins(attempts, FIT, "w1")
     assert (again.repeat, again.why) == (1, "its worker w0 is gone; the pool ran it again")
-    attempts.succeeded(FIT, "w1")
+    attempts.note_success(FIT, "w1")
     again = begins(attempts, FIT, "w2")
     assert (again.repeat, again.why) == (2, "Dask lost its result with worker w1, and something waits for it")
 
@@ -177,7 +177,7 @@ def test_one_that_has_failed_and_is_run_again_counts_as_repeated() -> None:
     attempts = Attempts()
     attempts.add("key", [task("fit")], Future())
     assert begins(attempts, FIT, "w0").repeat == 0
-    attempts.ended(FIT)
+    attempts.note_end(FIT)
     attempts.release([FIT])
     assert not attempts.is_unheard(FIT, "w0")
     assert attempts.is_unheard(FIT, "w1"), "if it dies before it reports"
@@ -188,7 +188,7 @@ def test_one_that_has_failed_and_is_run_again_counts_as_repeated() -> None:
 
 def test_one_that_a_dying_worker_had_says_so_even_if_nobody_heard_it_begin() -> None:
     attempts = Attempts()
-    attempts.dropped([FIT], "w0")
+    attempts.note_dropped([FIT], "w0")
     again = begins(attempts, FIT, "w1")
     assert (again.repeat, again.why) == (0, "worker w0 died, to which it was assigned; it may have started there")
 
@@ -197,7 +197,7 @@ def test_a_result_that_was_released_is_known_while_its_run_goes_on() -> None:
     attempts = Attempts()
     attempts.add("key", [task("fit")], Future())
     begins(attempts, FIT, "w0")
-    attempts.succeeded(FIT, "w0")
+    attempts.note_success(FIT, "w0")
     attempts.release([FIT])
     attempts.forget({"run"}, set())
     assert begins(attempts, FIT, "w1").repeat == 1
@@ -208,7 +208,7 @@ def test_nothing_is_remembered_of_runs_that_are_over_but_what_is_needed_or_still
     attempts.add("key", [task("report")], Future())
     begins(attempts, FIT, "w0")
     begins(attempts, REPORT, "w1")
-    attempts.succeeded(REPORT, "w1")
+    attempts.note_success(REPORT, "w1")
     attempts.forget(set(), {"w0"})
     assert attempts.has_begun(REPORT)
     attempts.release([REPORT])
@@ -224,10 +224,10 @@ def test_what_takes_long_to_be_made_again_is_named_once() -> None:
     attempts = Attempts()
     begins(attempts, FIT, "w0")
     assert attempts.slow_repeats(0) == attempts.slow_repeats(60) == []
-    attempts.succeeded(FIT, "w0")
+    attempts.note_success(FIT, "w0")
     begins(attempts, FIT, "w1")
     assert [attempts.slow_repeats(now) for now in (60, 60.5, 62, 63)] == [[], [], [FIT], []]
-    attempts.succeeded(FIT, "w1")
+    attempts.note_success(FIT, "w1")
     assert attempts.slow_repeats(64) == []
     begins(attempts, FIT, "w2")
     assert [attempts.slow_repeats(now) for now in (65, 67)] == [[], [FIT]]
@@ -237,8 +237,8 @@ def test_what_was_taken_back_or_has_failed_is_not_measured() -> None:
     attempts = Attempts()
     attempts.add("key", tasks(2), Future())
     attempts.release([task("n0").id])
-    assert attempts.succeeded(task("n0").id, "w0") == ""
-    assert attempts.succeeded(task("n1").id, "w0") == "code"
+    assert attempts.note_success(task("n0").id, "w0") == ""
+    assert attempts.note_success(task("n1").id, "w0") == "code"
 
 
 # -- futures and bundles
@@ -284,7 +284,7 @@ def test_a_bundle_is_stuck_when_it_runs_and_nothing_is_heard_of_it() -> None:
     attempts, made = Attempts(), tasks(2)
     attempts.add("key", made, Future())
     assert list(attempts.stuck(1000.0)) == [], "it has not begun"
-    attempts.hear(made[0].id, 1000.0)
+    attempts.note_report(made[0].id, 1000.0)
     begins(attempts, made[0].id, "w0")
     assert list(attempts.stuck(1000.0 + STUCK_AFTER / 2)) == []
     assert list(attempts.stuck(1000.1 + STUCK_AFTER)) == [[one.id for one in made]]
@@ -298,5 +298,5 @@ def test_what_must_not_start_is_named_until_it_has_ended_and_what_waits_is_remov
     assert attempts.stop([running.id, waiting.id, FIT]) == [("n1", 1)]
     assert attempts.stopped == [running.id]
     assert list(attempts.taken_to_submit()) == []
-    attempts.succeeded(running.id, "w0")
+    attempts.note_success(running.id, "w0")
     assert attempts.stopped == []

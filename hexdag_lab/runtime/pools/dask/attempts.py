@@ -3,7 +3,9 @@
 An attempt has a Dask task of its own, or shares one with others, as a bundle. The future of that task is released when
 none of its attempts is needed any more. Records stay until their run ends: Dask can run an attempt again although
 nobody needs its result, and reports a dead worker by the keys of its tasks. A queue never ends, so only its latest
-polls and walkers are kept.
+polls and walkers are kept: the attempts that ask its source for cases, and that take cases through its stages.
+
+An attempt is *needed* from its submission until the lab releases it: it is unfinished, or its result may still be read.
 """
 
 from __future__ import annotations
@@ -64,34 +66,29 @@ class DaskTask:
     heard: float | None = None  #: time of the last report of a started bundle, on the monotonic clock
     waits: bool = False  #: whether an attempt of this bundle has waited in place
 
+    def is_of(self, runs: Container[str]) -> bool:
+        """Whether it has attempts, and they belong to one of these runs."""
+        return bool(self.attempts) and self.attempts[0][0] in runs
+
 
 @dataclass(slots=True, eq=False)
 class AttemptRecord:
-    """All that the pool knows of one attempt.
-
-    task       while it may have to be submitted again: it waits, or is part of a bundle;  code  how its code is read
-    dask       the task that has its result; None if the result is not needed
-    kind       its code, if its duration tells how to bundle others;  places  the only workers that may run it
-    worker     runs it;  made  has its result, or had it;  dropped  is dead, and had it in its queue
-    starter    the last worker that has started it;  repeats  how often Dask has run it again
-    since      when its state was first found to last too long
-    stopped    it must not start, because its run is paused
-    """
+    """All that the pool knows of one attempt. Workers are given by their ids, and "" means none."""
 
     id: AttemptId
     state: AttemptState = S.SUBMITTED
-    task: Task | None = None
-    code: ReadCode | None = None
-    dask: DaskTask | None = None
-    kind: str = ""
-    places: tuple[str, ...] = ()
-    worker: str = ""
-    made: str = ""
-    dropped: str = ""
-    starter: str = ""
-    repeats: int = 0
-    since: float | None = None
-    stopped: bool = False
+    task: Task | None = None  #: while it may have to be submitted again: it waits, or is part of a bundle
+    code: ReadCode | None = None  #: reads its code, while it waits for a scheduler
+    dask: DaskTask | None = None  #: the task that has its result; None if the result is not needed
+    timed_code: str = ""  #: the reference of its code, if its duration tells how to bundle others
+    places: tuple[str, ...] = ()  #: the only workers that may run it
+    worker: str = ""  #: runs it now
+    result_worker: str = ""  #: has its result, or had it
+    dead_worker: str = ""  #: had it in its queue, and has died
+    start_worker: str = ""  #: the last one that has started it
+    repeats: int = 0  #: how often Dask has run it again
+    since: float | None = None  #: when its state was first found to last too long
+    stopped: bool = False  #: it must not start, because its run is paused
 
     def to(self, state: AttemptState) -> None:
         """Change the state. Raises `ImpossibleReport` if the table has no such transition."""
@@ -139,17 +136,22 @@ class Attempts:
                 yield record.task, record.code
 
     def add(self, key: str, tasks: Sequence[Task], future: Any, places: Iterable[str] = ()) -> None:
-        """Records that these attempts were submitted to Dask as the one task `key`."""
-        dask = DaskTask(future, tuple(task.id for task in tasks), len(tasks) > 1, len(tasks))
-        self._tasks[key], allowed = dask, tuple(places)
-        for task, attempt in zip(tasks, dask.attempts, strict=True):
-            for above in {self._bundle((task.run, wanted.up, wanted.fence)) for wanted in task.inputs}:
-                if above is not None:
-                    above.below.append(attempt)
+        """Record that these attempts were submitted as the one Dask task `key`, which only `places` may run."""
+        attempts = tuple(task.id for task in tasks)
+        dask_task = self._tasks[key] = DaskTask(future, attempts, bundle=len(tasks) > 1, needed=len(tasks))
+        allowed_workers = tuple(places)
+        for task, attempt in zip(tasks, attempts, strict=True):
+            # A bundle remembers who waits for its results, since they are affected if it is lost or held up.
+            upstream_bundles = {self._bundle((task.run, node_input.up, node_input.fence)) for node_input in task.inputs}
+            for bundle in upstream_bundles:
+                if bundle is not None:
+                    bundle.below.append(attempt)
             record = self.needed[attempt] = self._record(attempt)
             record.to(S.SUBMITTED)
-            record.dask, record.places, record.kind = dask, allowed, task.code if task.shares else ""
-            record.task, record.code = task if dask.bundle else None, None
+            record.dask, record.places, record.code = dask_task, allowed_workers, None
+            record.timed_code = task.code if task.shares else ""  # `shares`: it is allowed in a bundle
+            record.task = task if dask_task.bundle else None  # to submit it again, if its bundle gets stuck
+        # A queue never ends, so the records of its polls and walkers would pile up.
         if all(task.is_poll or task.kind is AttemptKind.WALKER for task in tasks):
             self._recurring.append(key)
             self._forget_old_recurring()
@@ -166,20 +168,23 @@ class Attempts:
                 self._records.pop(attempt, None)
 
     def release(self, attempts: Iterable[AttemptId]) -> None:
-        """Releases the futures of attempts whose results are no longer needed. Dask may still run them."""
+        """Mark attempts as no longer needed, and release their futures. Dask may still run them."""
         for attempt in attempts:
             record = self._records.get(attempt)
-            if record is None or record.dask is None:
-                if record is not None and record.state is S.WAITING:
+            if record is None:
+                continue
+            dask_task = record.dask
+            if dask_task is None:  # it was released before, or was never submitted
+                if record.state is S.WAITING:
                     del self._records[attempt]
                 continue
             del self.needed[attempt]
-            dask, record.dask = record.dask, None
-            record.task, record.kind, record.stopped = None, "", False
-            dask.needed -= 1
-            if not dask.needed:
+            record.dask = record.task = None
+            record.timed_code, record.stopped = "", False
+            dask_task.needed -= 1
+            if not dask_task.needed:  # the attempts of a bundle share one future, so the last of them releases it
                 with suppress(RuntimeError):  # the client was closed meanwhile
-                    dask.future.release()
+                    dask_task.future.release()
 
     def stop(self, attempts: Iterable[AttemptId]) -> list[tuple[str, int]]:
         """Mark attempts that must not start. Returns (node, fence) of those that Dask does not have yet; they are
@@ -194,15 +199,17 @@ class Attempts:
                 self.needed[attempt].stopped = True
         return removed
 
-    def forget(self, live: Container[str], workers: Container[str]) -> None:
-        """Forget all runs but the `live` ones, except for needed results and for attempts that these workers run."""
-        self._records = {
-            attempt: record
-            for attempt, record in self._records.items()
-            if attempt[0] in live or record.dask is not None or record.state is S.WAITING or record.worker in workers
-        }
-        self._running = {a: record for a, record in self._running.items() if a in self._records}
-        self._tasks = {key: t for key, t in self._tasks.items() if t.attempts and t.attempts[0][0] in live}
+    def forget(self, live_runs: Container[str], live_workers: Container[str]) -> None:
+        """Forget the attempts of runs that have ended, except those that are needed, waiting or still running."""
+
+        def is_kept(record: AttemptRecord) -> bool:
+            run, _, _ = record.id
+            is_needed = record.dask is not None
+            return run in live_runs or is_needed or record.state is S.WAITING or record.worker in live_workers
+
+        self._records = {attempt: record for attempt, record in self._records.items() if is_kept(record)}
+        self._running = {attempt: record for attempt, record in self._running.items() if attempt in self._records}
+        self._tasks = {key: dask_task for key, dask_task in self._tasks.items() if dask_task.is_of(live_runs)}
 
     def clear(self) -> list[AttemptId]:
         """Forget what Dask had, because the scheduler is gone. Returns the attempts that were needed."""
@@ -213,36 +220,40 @@ class Attempts:
 
     # -- reports
 
-    def began(self, attempt: AttemptId, message: Started) -> Started:
-        """Records an attempt's start. Returns the message, with the reason added if Dask has repeated it."""
+    def note_start(self, attempt: AttemptId, message: Started) -> Started:
+        """Record an attempt's start, and return the report. If Dask may have run it before, the report says why."""
         record = self._record(attempt)
-        record.to(S.REPEATING if record.made else S.RUNNING)
+        record.to(S.REPEATING if record.result_worker else S.RUNNING)
         self._running[attempt] = record
-        before, record.worker = record.worker, message.worker
-        dropped, record.dropped = record.dropped, ""
-        again, record.starter = record.starter, message.worker
-        if not again and not record.made:
-            why = f"worker {dropped} died, to which it was assigned; it may have started there" if dropped else ""
-            return replace(message, why=why) if why else message
+        previous_worker, dead_worker = record.worker, record.dead_worker
+        is_first_start = not record.start_worker and not record.result_worker
+        record.worker = record.start_worker = message.worker
+        record.dead_worker = ""
+        if is_first_start and not dead_worker:
+            return message
+        if is_first_start:
+            why = f"worker {dead_worker} died, to which it was assigned; it may have started there"
+            return replace(message, why=why)
         record.repeats += 1
-        if record.made:
-            why = f"Dask lost its result with worker {record.made}, and something waits for it"
-        elif before:
-            why = f"its worker {before} is gone; the pool ran it again"
-        else:  # what was chained to it was not taken back yet
+        if record.result_worker:
+            why = f"Dask lost its result with worker {record.result_worker}, and something waits for it"
+        elif previous_worker:
+            why = f"its worker {previous_worker} is gone; the pool ran it again"
+        else:  # it ended without a result, and the lab has not yet withdrawn the attempts that depend on it
             why = "it had ended, but Dask lost that with its worker, and ran it again for what waits for it"
         return replace(message, repeat=record.repeats, why=why)
 
-    def succeeded(self, attempt: AttemptId, worker: str) -> str:
-        """Records an attempt's success. Returns the attempt's kind if its duration is worth recording."""
+    def note_success(self, attempt: AttemptId, worker: str) -> str:
+        """Record an attempt's success. Return the reference of its code if its duration matters for bundles, or ""."""
         record = self._record(attempt)
         record.to(S.SUCCEEDED)
         self._running.pop(attempt, None)
-        record.worker, record.made, record.stopped = "", worker, False
-        kind, record.kind = record.kind, ""
-        return kind
+        record.worker, record.result_worker = "", worker
+        record.stopped = False
+        timed_code, record.timed_code = record.timed_code, ""  # if Dask repeats the attempt, it is not timed again
+        return timed_code
 
-    def ended(self, attempt: AttemptId) -> bool:
+    def note_end(self, attempt: AttemptId) -> bool:
         """Records that an attempt has ended without a result. Returns whether it had one before."""
         record = self._records.get(attempt)
         if record is None:
@@ -250,14 +261,14 @@ class Attempts:
         record.to(S.ENDED)
         self._running.pop(attempt, None)
         record.worker = ""
-        return bool(record.made)
+        return bool(record.result_worker)
 
-    def dropped(self, attempts: Iterable[AttemptId], worker: str) -> None:
+    def note_dropped(self, attempts: Iterable[AttemptId], worker: str) -> None:
         """Notes that these attempts were on a worker that has died. Dask assigns them to others."""
         for attempt in attempts:
-            self._record(attempt).dropped = worker
+            self._record(attempt).dead_worker = worker
 
-    def hear(self, attempt: AttemptId, now: float) -> None:
+    def note_report(self, attempt: AttemptId, now: float) -> None:
         """Note the time of a report, which tells whether a bundle is stuck."""
         if (bundle := self._bundle(attempt)) is not None:
             bundle.heard = now
@@ -276,21 +287,21 @@ class Attempts:
     def is_unheard(self, attempt: AttemptId, worker: str) -> bool:
         """Whether an attempt of an active run was started on a worker that has not reported it."""
         record = self._records.get(attempt)
-        return record is not None and worker not in (record.starter, record.made)
+        return record is not None and worker not in (record.start_worker, record.result_worker)
 
     def where(self, attempts: Iterable[AttemptId]) -> str:
         """The worker that runs one of these attempts; empty if none runs."""
         return next((self._running[attempt].worker for attempt in attempts if attempt in self._running), "")
 
-    def had(self, attempt: AttemptId) -> str:
+    def last_worker(self, attempt: AttemptId) -> str:
         """The last known worker of an attempt; empty if unknown."""
         record = self._records.get(attempt)
-        return "" if record is None else record.dropped or record.worker or record.made
+        return "" if record is None else record.dead_worker or record.worker or record.result_worker
 
     def has_begun(self, attempt: AttemptId) -> bool:
         """Whether an attempt runs, or has had a result."""
         record = self._records.get(attempt)
-        return record is not None and bool(record.worker or record.made)
+        return record is not None and bool(record.worker or record.result_worker)
 
     def nodes(self) -> dict[str, list[str]]:
         """The names of the running nodes, by worker; from any thread."""

@@ -4,6 +4,10 @@ An input that is not finished yet is the future of an earlier graph. So Dask sta
 has finished, without asking the controller. Tasks never raise. They report over an event topic (see `worker.dask`), and
 futures are checked only for failures that no task can report, such as a dead worker. While the scheduler is
 unreachable, attempts wait in this pool.
+
+An attempt's id is (run, node, fence), where the *fence* rises with each submission of the node. A *bundle* is one Dask
+task that runs several short attempts. A *shared* cluster is one that the lab has not started itself, and that may have
+other users. `_put` sends a report to the controller.
 """
 
 from __future__ import annotations
@@ -87,11 +91,11 @@ class DaskPool:
         self._priorities = Priorities()  # Dask's own `priority` would also overtake the tasks of other users
         self._line = LineServer(lambda run, report: self._put(run, report))
         self._commands = WorkerCommands(self._connection, self._table, self._topic, self._line)
-        self._up = False
+        self._up = False  # whether the scheduler is reachable
         self._attempts = Attempts()
-        self._holders = Holders()
-        self._unused = True
-        self._offered: Offer | None = None
+        self._holders = Holders()  # which worker has which large result
+        self._is_first_task = True
+        self._offered: Offer | None = None  # what the controller was last told: slots, lookahead and capabilities
         self._adapts = False
         self._versions = GraphVersions(self._topic, self._connection)
         self._watching: asyncio.Task[None] | None = None
@@ -179,14 +183,15 @@ class DaskPool:
         self._surroundings.set(run, surroundings)
 
     async def submit(self, tasks: Sequence[Task], code: ReadCode) -> None:
-        """Sends tasks to Dask in order, or holds them back while the scheduler is unreachable."""
-        self._read_code = code
+        """Send tasks to Dask in order, or hold them back while the scheduler is unreachable."""
+        self._read_code = code  # for attempts that are taken out of a stuck bundle and submitted again
         if not self._up or not self._connection.alive:  # the watcher may not have noticed yet
             for task in tasks:
                 self._attempts.wait(task, code)
             return
-        if tasks and (holder := self._holder(tasks[0])):  # only one, so that the others still spread
-            self._submit(tasks[:1], code, holder)
+        # Only the first task gets a preferred worker, so that the others still spread over the cluster.
+        if tasks and (address := self._preferred_worker(tasks[0])):
+            self._submit(tasks[:1], code, preferred_worker=address)
             tasks = tasks[1:]
         # Dask takes requirements per graph, so consecutive tasks with the same requirements become one graph.
         batch: list[Task] = []
@@ -199,64 +204,83 @@ class DaskPool:
             self._submit(batch, code)
         await self._connection.flush()
 
-    def _holder(self, task: Task) -> str:
-        """The address of the idle worker that has a task's large input, or the libraries; empty: any."""
+    def _preferred_worker(self, task: Task) -> str:
+        """Return the address of the worker on which a task would start fastest; "" leaves the choice to Dask."""
         if self._connection.shared:  # its scheduler would wait for ever if that worker and all others died
             return ""
-        kept, first, self._unused = self._holders.largest_input(task), self._unused, False
-        if kept is None:
-            return self._table.address(FIRST_WORKER) if first else ""
-        busy = self._attempts.nodes()
-        idle = [row.id for row in self._table.workers.values() if row.state.works and row.id not in busy]
-        return self._table.address(self._holders.choose(kept, idle))
+        is_first_task, self._is_first_task = self._is_first_task, False
+        large_input = self._holders.largest_input(task)
+        if large_input is None:  # one worker imports the user's libraries before the others, so it gets the first task
+            return self._table.address(FIRST_WORKER) if is_first_task else ""
+        busy_workers = self._attempts.nodes()
+        idle_workers = [
+            row.id for row in self._table.workers.values() if row.state.works and row.id not in busy_workers
+        ]
+        worker = self._holders.choose(large_input, idle_workers)  # if possible, the one that already has the input
+        return self._table.address(worker)
 
-    def _submit(self, tasks: Sequence[Task], code: ReadCode, preferred: str = "") -> None:
-        """Submits tasks with equal requirements as one Dask graph, on the `preferred` worker if possible."""
-        places = self._table.places(tasks[0])
-        if tasks[0].is_shard and tasks[0].avoids and not places:
+    def _submit(self, tasks: Sequence[Task], code: ReadCode, preferred_worker: str = "") -> None:
+        """Submit tasks with equal requirements as one Dask graph, and record their attempts."""
+        first_task = tasks[0]
+        allowed_workers = self._table.places(first_task)  # address -> id; empty if there is no restriction
+        # A shard is the part of a map that one worker runs. It `avoids` the workers that have another shard.
+        if first_task.is_shard and first_task.avoids and not allowed_workers:
             for task in tasks:
                 self._put(task.run, Unbegun(time.time(), task.node, task.fence, "no other worker can run it"))
             return
-        memory = tasks[0].memory or self._versions.worker_memory(tasks[0].run)
-        if memory and not places:
-            places = self._table.with_memory(memory)
-        keys: dict[AttemptId, str] = {}
-        sent: dict[str, tuple[Task, ...]] = {}
+        needed_memory = first_task.memory or self._versions.worker_memory(first_task.run)
+        if needed_memory and not allowed_workers:
+            allowed_workers = self._table.with_memory(needed_memory)
+        graph, groups = self._build_graph(tasks, code)
+        if not graph:  # each task has lost an input
+            return
+        order = {key: self._priorities.place(group[0]) for key, group in groups.items()}
+        preferences: tuple[str, ...] = ()
+        if preferred_worker:
+            preferences = (preferred_worker,)
+        elif len(groups) == len(tasks) and self._bundler.all_short(tasks):  # short tasks, and no bundle among them
+            # Dask sends a task that has a preference to a worker at once, instead of queuing it in the scheduler.
+            preferences = self._table.hosts
+        futures = self._connection.get(graph, needed(first_task.requires), tuple(allowed_workers), order, preferences)
+        for key, group in groups.items():
+            self._attempts.add(key, group, futures[key], allowed_workers.values())
+
+    def _build_graph(self, tasks: Sequence[Task], code: ReadCode) -> tuple[dict[str, Any], dict[str, tuple[Task, ...]]]:
+        """Return a Dask graph for the tasks, and the tasks behind each of its keys: a single one, or a bundle."""
         graph: dict[str, Any] = {}
+        groups: dict[str, tuple[Task, ...]] = {}
+        keys: dict[AttemptId, str] = {}
         for group in self._bundler.group(tasks, self._table.slots):
             upstream = self._upstream(group[0], keys)  # empty for a bundle
-            if upstream is None:
+            if upstream is None:  # an input is lost, and `_upstream` has reported that
                 continue
             key = self._builder.key(group, code)
-            alone = len(group) == 1
-            build = self._builder
-            graph[key] = build.single(group[0], upstream, code) if alone else build.bundle(key, group, code)
-            sent[key] = group
+            if len(group) == 1:
+                graph[key] = self._builder.single(group[0], upstream, code)
+            else:
+                graph[key] = self._builder.bundle(key, group, code)
+            groups[key] = group
             keys |= dict.fromkeys([task.id for task in group], key)
-        if not graph:
-            return
-        order = {key: self._priorities.place(group[0]) for key, group in sent.items()}
-        short = len(sent) == len(tasks) and self._bundler.all_short(tasks)
-        ahead = (preferred,) if preferred else self._table.hosts if short else ()
-        futures = self._connection.get(graph, needed(tasks[0].requires), tuple(places), order, ahead)
-        for key, group in sent.items():
-            self._attempts.add(key, group, futures[key], places.values())
+        return graph, groups
 
     def _upstream(self, task: Task, keys: Mapping[AttemptId, str]) -> list[Any] | None:
-        """The keys or futures of a task's inputs in this pool. None if one is lost, which is reported."""
-        found = []
-        for wanted in task.inputs:
-            if not wanted.from_pool:
+        """Return a task's dependencies for Dask: a key for an attempt in the same graph (`keys`), and else a future.
+
+        If the pool no longer has one of them, that attempt and the task are reported as lost, and the result is None.
+        """
+        dependencies = []
+        for node_input in task.inputs:
+            if not node_input.from_pool:  # its value is stored, so the task does not wait for it
                 continue
-            attempt = (task.run, wanted.up, wanted.fence)
-            made = keys.get(attempt) or self._attempts.future(attempt)
-            if made is None:
-                now, why = time.time(), "its result is no longer in the pool"
-                self._put(task.run, Lost(now, wanted.up, wanted.fence, why))
-                self._put(task.run, Lost(now, task.node, task.fence, f"its input {wanted.up} is lost"))
+            upstream_attempt = (task.run, node_input.up, node_input.fence)
+            dependency = keys.get(upstream_attempt) or self._attempts.future(upstream_attempt)
+            if dependency is None:
+                now = time.time()
+                self._put(task.run, Lost(now, node_input.up, node_input.fence, "its result is no longer in the pool"))
+                self._put(task.run, Lost(now, task.node, task.fence, f"its input {node_input.up} is lost"))
                 return None
-            found.append(made)
-        return found
+            dependencies.append(dependency)
+        return dependencies
 
     async def answer(self, run: str, answer: Answer) -> None:
         self._commands.answer(run, answer)
@@ -282,18 +306,19 @@ class DaskPool:
         self._attempts.release([(run, node, fence) for node, fence in attempts])
 
     async def end(self, run: str, keep: Sequence[tuple[str, int]]) -> None:
-        """Frees all that the pool holds for a run, except the attempts in `keep`, given as (node, fence)."""
-        kept = {(run, node, fence) for node, fence in keep}
-        self._withdraw([attempt for attempt in self._attempts.of_run(run) if attempt not in kept])
+        """Free all that the pool holds for a run, except the attempts in `keep`, given as (node, fence)."""
+        kept_attempts = {(run, node, fence) for node, fence in keep}
+        self._withdraw([attempt for attempt in self._attempts.of_run(run) if attempt not in kept_attempts])
         self._priorities.end(run)
         self._versions.end(run)
-        self._sender.clear()
-        self._forget()
+        self._sender.clear()  # blobs that workers have stopped fetching halfway
+        self._forget_ended_runs()
         if self._up:
-            with suppress(OSError):
+            with suppress(OSError):  # the scheduler is gone
+                # Erase the run's versions from the scheduler's metadata, where workers have read them.
                 await self._connection.publish(version_keys(self._topic, run), {})
 
-    def _forget(self) -> None:
+    def _forget_ended_runs(self) -> None:
         self._attempts.forget(self._versions.runs, {worker.id for worker in self._table.workers.values()})
 
     async def value(self, run: str, node: str, fence: int) -> Any:
@@ -339,56 +364,64 @@ class DaskPool:
     def _on_report(self, event: tuple[float, Any]) -> None:
         for run, data in event[1]:
             try:
-                self._hear(run, loads(data))
+                self._handle_message(run, loads(data))
             except Exception:  # the other reports of this message still count
                 _log.exception("run %s: a worker's report cannot be used and is ignored", run)
 
-    def _hear(self, run: str, message: object) -> None:
-        """Handle a worker's message, and send it to the controller if it is for that."""
-        if isinstance(message, _REPORTS):
-            self._put(run, self._recorded(run, message))
-        elif isinstance(message, Rerun):
+    def _handle_message(self, run: str, message: object) -> None:
+        """Handle a worker's message: answer a request here, and pass a report on to the controller."""
+        if isinstance(message, _REPORTS):  # an attempt has started or ended
+            self._put(run, self._record_report(run, message))
+        elif isinstance(message, Rerun):  # Dask has restarted a bundle whose worker died
             self._rerun(message.key)
-        elif isinstance(message, WorkerSurroundings):
-            if self._versions.is_of_file(run):  # its inputs have all that the file has read and set
-                return
-            for notice in self._surroundings.differences(run, message):
-                self._put(run, notice)
-        elif isinstance(message, VersionWanted):
+        elif isinstance(message, WorkerSurroundings):  # a worker's directory, variables and settings
+            self._warn_of_differences(run, message)
+        elif isinstance(message, VersionWanted):  # a worker asks for a version of the run's graph
             self._commands.begin(self._versions.show(run, message.version))
-        elif isinstance(message, ChunkWanted):
+        elif isinstance(message, ChunkWanted):  # a worker that cannot reach the blob store asks for part of a blob
             self._commands.begin(self._sender.answer(message, self.blobs))
-        elif isinstance(message, ResultKept):
-            self._holders.note(message.result, self._attempts.had((run, message.node, message.fence)))
+        elif isinstance(message, ResultKept):  # a large result is stored now, and its worker still has a copy
+            worker = self._attempts.last_worker((run, message.node, message.fence))
+            self._holders.note(message.result, worker)
             self._put(run, message)
         elif isinstance(message, CallsReported) and message.report.steps.is_idle:
+            # The attempt waits, perhaps for days for a person. It must not hold up the rest of its bundle.
             self._put(run, message)
             if (bundle := self._attempts.begins_to_wait((run, message.node, message.fence))) is not None:
                 self._commands.begin(self._bypass_bundle(bundle))
         else:
-            self._connection.echo()  # the node may have printed something
+            self._connection.echo()  # shows what the node may have printed
             self._put(run, message)
 
-    def _recorded(
+    def _warn_of_differences(self, run: str, surroundings: WorkerSurroundings) -> None:
+        """Warn the user of each setting that a worker does not have as the run expects."""
+        if self._versions.is_of_file(run):  # `improve` has made the run, whose inputs have all that the file has set
+            return
+        for notice in self._surroundings.differences(run, surroundings):
+            self._put(run, notice)
+
+    def _record_report(
         self, run: str, message: Started | Succeeded | Failed | Skipped | Suspended | Lost | Unbegun
     ) -> Message:
-        """Update the record of an attempt from its report. Returns the report as the controller gets it."""
+        """Update the record of an attempt from its report, and return the report as the controller is to get it."""
         attempt = (run, message.node, message.fence)
-        self._attempts.hear(attempt, time.monotonic())
+        self._attempts.note_report(attempt, time.monotonic())
         if isinstance(message, Started):
-            if self._connection.shared and is_study(run):
+            if self._connection.shared and is_study(run):  # a study notes the workers that are not the lab's own
                 message = replace(message, is_remote=True)
-            return self._attempts.began(attempt, message)
+            return self._attempts.note_start(attempt, message)
         if isinstance(message, Succeeded):
-            if is_study(run) and not self.reaches_blobs:  # its blobs were written here, after the worker's report
+            # If workers cannot reach the blob store, this process has written the result, after the worker's report.
+            # A study does not free a blob that is newer than its report, so the report gets the current time.
+            if is_study(run) and not self.reaches_blobs:
                 message = replace(message, at=time.time())
             self._holders.note(message.result, message.worker)
-            if kind := self._attempts.succeeded(attempt, message.worker):
-                self._bundler.measured(kind, message.seconds, message.result.size)
+            if code_reference := self._attempts.note_success(attempt, message.worker):
+                self._bundler.measured(code_reference, message.seconds, message.result.size)
             return message
-        had = self._attempts.ended(attempt)
+        had_result = self._attempts.note_end(attempt)
         self._attempts.release([attempt])
-        if had and isinstance(message, Failed):  # its earlier result is lost, and others may wait for it
+        if had_result and isinstance(message, Failed):  # Dask lost that result and tried again. Others may wait for it
             return Lost(message.at, message.node, message.fence, f"Dask ran it again, and it failed: {message.failure}")
         return message
 
@@ -398,31 +431,31 @@ class DaskPool:
         attempts, below, now = self._attempts.of_tasks([key]), self._attempts.chained_to(key), time.time()
         for attempt in attempts:
             run, node, fence = attempt
-            why = f"worker {self._attempts.had(attempt) or '(unknown)'} died while it ran"
+            why = f"worker {self._attempts.last_worker(attempt) or '(unknown)'} died while it ran"
             self._put(run, Lost(now, node, fence, why))
         waiting = [attempt for attempt in below if not self._attempts.has_begun(attempt)]
         for run, node, fence in waiting:
             self._put(run, Lost(now, node, fence, "an input was lost with its worker"))
         for attempt in attempts:
-            self._attempts.ended(attempt)
+            self._attempts.note_end(attempt)
         self._attempts.release([*attempts, *waiting])
 
     def _on_worker_event(self, event: tuple[float, Any]) -> None:
         """Handles Dask's news that a worker has joined or left, and notes the attempts that were lost with it."""
-        said = event[1]
-        if not isinstance(said, dict) or said.get("action") not in ("add-worker", "remove-worker"):
+        news = event[1]
+        if not isinstance(news, dict) or news.get("action") not in ("add-worker", "remove-worker"):
             return
-        if said["action"] == "remove-worker":
-            address = said["worker"]
-            if said.get("expected"):
+        if news["action"] == "remove-worker":
+            address = news["worker"]
+            if news.get("expected"):
                 self._table.retired(address)
-            keys = {*said.get("processing-tasks", ()), *said.get("lost-computed-tasks", ())}
+            keys = {*news.get("processing-tasks", ()), *news.get("lost-computed-tasks", ())}
             self._report_missed_starts(address)
             self._report_memory_kill(address)
-            had = self._attempts.of_tasks(keys)
-            worker = self._table.died(address, [node for _, node, _ in had])
-            self._attempts.dropped(had, worker)
-            if self._connection.shared and self._has_study() and not said.get("expected"):
+            lost_attempts = self._attempts.of_tasks(keys)
+            worker = self._table.died(address, [node for _, node, _ in lost_attempts])
+            self._attempts.note_dropped(lost_attempts, worker)
+            if self._connection.shared and self._has_study() and not news.get("expected"):
                 _log.warning("worker %s is lost, and its work runs again; if this repeats, give it more memory", worker)
         self._news.set()
 
@@ -431,7 +464,7 @@ class DaskPool:
         for attempt, worker in self._connection.begun(self._topic, address).items():
             if self._attempts.is_unheard(attempt, worker):
                 run, node, fence = attempt
-                self._put(run, self._attempts.began(attempt, Started(time.time(), node, fence, worker)))
+                self._put(run, self._attempts.note_start(attempt, Started(time.time(), node, fence, worker)))
 
     def _report_memory_kill(self, address: str) -> None:
         """Fail the attempts that a worker was running, if it was killed for memory. Of a bundle, that is the last one
@@ -440,46 +473,54 @@ class DaskPool:
             for key in kill.keys:
                 running = [attempt for attempt in self._attempts.of_tasks([key]) if self._attempts.where([attempt])]
                 for run, node, fence in running[-1:]:
-                    self._hear(
+                    self._handle_message(
                         run, Failed(time.time(), node, fence, 0.0, kill.failure(node), self._attempts.where(running))
                     )
 
     async def _watch(self) -> None:
-        """Detect failures that no worker can report: dead workers, lost attempts, and a dead scheduler."""
+        """Check the cluster a few times a second, and at once when a worker joins or leaves, until the pool closes."""
         while True:
-            boots = not self._connection.shared and not (self._offered and self._offered[0])
-            await set_within(self._news, FAST_POLL_INTERVAL if boots else POLL_INTERVAL)
+            has_slots = self._offered is not None and self._offered[0] > 0
+            is_own_cluster_starting = not self._connection.shared and not has_slots
+            await set_within(self._news, FAST_POLL_INTERVAL if is_own_cluster_starting else POLL_INTERVAL)
             self._news.clear()
-            self._connection.echo()  # output of subprocesses and threads is not reported
+            self._connection.echo()  # shows what subprocesses and threads have printed, which no report announces
             try:
-                if self._up and not self._connection.alive:
-                    self._scheduler_down()
-                if not self._up:
-                    await self._connection.reopen()
-                    await self._scheduler_up()
-                self._connection.share_libraries()
-                await self._connection.revive()
-                await self._look_at_workers()
-                self._look_at_futures()
-                if self._connection.shared and not self._attempts.needed:
-                    self._builder.release()  # an adaptive cluster keeps its last worker while that has any data
-                for attempts in self._attempts.stuck(time.monotonic()):
-                    self._commands.begin(self._split_bundle(attempts))
+                await self._check_cluster()
             except (OSError, TimeoutError, PoolUnavailable) as error:
                 _log.info("the cluster does not answer, retrying: %s", error)
             except Exception:  # the watcher must survive any error
                 _log.exception("checking the cluster failed, retrying")
 
+    async def _check_cluster(self) -> None:
+        """Handle what no worker can report: a dead scheduler, dead workers, lost attempts and stuck bundles."""
+        if self._up and not self._connection.alive:
+            self._scheduler_down()
+        if not self._up:
+            await self._connection.reopen()
+            await self._scheduler_up()
+        self._connection.share_libraries()  # lets the lab's own workers import the libraries that this program has
+        await self._connection.revive()  # restarts the lab's own workers that have died
+        await self._look_at_workers()
+        self._look_at_futures()
+        # Free the cached code when idle, because an adaptive cluster keeps its last worker while that has any data.
+        if self._connection.shared and not self._attempts.needed:
+            self._builder.release()
+        for attempts in self._attempts.stuck(time.monotonic()):
+            self._commands.begin(self._split_bundle(attempts))
+
     def _look_at_futures(self) -> None:
-        """Reports as lost the attempts that Dask has failed, or whose results take too long to recompute."""
+        """Report as lost the attempts that Dask has failed, or whose results take too long to recompute."""
         now = time.monotonic()
         for record in list(self._attempts.needed.values()):
             if why := self._failure(record, now):
                 run, node, fence = record.id
                 self._attempts.release([record.id])
                 self._put(run, Lost(time.time(), node, fence, why))
+        # Dask recomputes a result that was lost with its worker. If that is slow, a stored copy is the quicker way.
         for run, node, fence in self._attempts.slow_repeats(now):
-            if (run, node, fence) not in self._attempts.needed:  # its result is also stored elsewhere
+            has_stored_copy = (run, node, fence) not in self._attempts.needed
+            if has_stored_copy:  # the lab uses that copy once it hears of the loss
                 self._put(run, Lost(time.time(), node, fence, "recomputing its result is taking a long time"))
 
     def _failure(self, record: AttemptRecord, now: float) -> str:
@@ -488,7 +529,7 @@ class DaskPool:
         status = record.dask.future.status
         if status in ("error", "cancelled"):  # "lost" is not final: Dask computes it again
             return _why(record.dask.future)
-        if status == "finished" and not record.made and record.lasts(now, REPORT_TIMEOUT):
+        if status == "finished" and not record.result_worker and record.lasts(now, REPORT_TIMEOUT):
             return "it finished, but its report was lost"
         if status == "pending" and record.places and not any(map(self._table.address, record.places)):
             return f"it could only run on worker {' or '.join(record.places)}, which is gone"
@@ -518,23 +559,29 @@ class DaskPool:
         return any(is_study(run) or self._versions.is_of_file(run) for run in runs)
 
     async def _look_at_workers(self) -> None:
-        """Polls the scheduler for its workers, and reports changes in their states and in the pool's capacity."""
+        """Ask the scheduler for its workers, and report changes in their states and in the pool's capacity."""
         async with self._look_lock:
             rows = await self._connection.look()
             self.answered = time.monotonic()
             changes = self._table.look(rows, self.answered, self._attempts.nodes())
         if changes:
-            self._forget()
+            self._forget_ended_runs()  # a worker that has left may have had the last attempt of such a run
         for change in changes:
             self._put("", WorkerSeen(time.time(), *change))
             if change.state is WorkerState.FAILED:
                 await self._connection.end_if_frozen(change.worker)
-        if waiting := self._table.to_take_over():
-            await self._connection.on_workers(lab_worker.take_over, waiting)
-            self._news.set()
+        if standby_workers := self._table.to_take_over():  # spare workers, which now replace failed ones
+            await self._connection.on_workers(lab_worker.take_over, standby_workers)
+            self._news.set()  # so that the watcher looks again at once
+        self._report_capacity()
+
+    def _report_capacity(self) -> None:
+        """Tell the controller the pool's slots, lookahead and capabilities, if any of them has changed."""
         slots = self._table.slots
-        ahead = LOOKAHEAD * max(slots, self._connection.shared)
-        offered: Offer = (slots, ahead, self._table.capabilities)
+        # A shared cluster gets attempts even while it has no workers, because an adaptive one starts workers for them.
+        min_slots = 1 if self._connection.shared else 0
+        lookahead = LOOKAHEAD * max(slots, min_slots)
+        offered: Offer = (slots, lookahead, self._table.capabilities)
         if offered != self._offered:
             self._offered = offered
             self._put("", PoolChanged(time.time(), *offered, adapts=self._adapts))

@@ -1,4 +1,8 @@
-"""Builds Dask tasks for attempts: their keys, payload, code and surroundings, and which attempts share one."""
+"""Builds Dask tasks for attempts: their keys, payload, code and surroundings, and which attempts share one.
+
+A *bundle* is one Dask task that runs several short attempts. A run's *surroundings* are the directory, variables and
+settings that its workers take over from the user.
+"""
 
 from __future__ import annotations
 
@@ -32,22 +36,26 @@ class TaskBuilder:
 
     def __init__(self, topic: str, connection: DaskConnection, surroundings: PoolSurroundings) -> None:
         self._topic, self._connection, self._surroundings = topic, connection, surroundings
-        self._code: dict[str, Any] = {}
+        self._code: dict[str, Any] = {}  # futures of large code, by its reference; the least recently used first
 
     def key(self, group: Sequence[Task], code: ReadCode) -> str:
-        """A Dask key. Its prefix is stable, because the scheduler estimates durations by prefix."""
+        """Return the Dask key of one attempt or a bundle, as "fit-TOPIC_RUN_NODE_FENCE" for the function `fit`.
+
+        The key starts with the function's name, because the scheduler estimates durations by a key's prefix.
+        """
         task = group[0]
-        label = re.sub(r"\W", "_", task.label.rpartition(".")[2]) or "node"
+        function_name = task.label.rpartition(".")[2]
+        prefix = re.sub(r"\W", "_", function_name) or "node"
         if len(group) > 1:
-            label += "_bundle"
-        elif task.confined is None and is_async_code(code(task.code)):
-            label += ASYNC
-        return f"{label}{run_mark(self._topic, task.run)}{task.node}_{task.fence}"
+            prefix += "_bundle"
+        elif task.confined is None and is_async_code(code(task.code)):  # async code that is not in a sandbox
+            prefix += ASYNC  # tells the worker that this task can share a slot with others
+        return f"{prefix}{run_mark(self._topic, task.run)}{task.node}_{task.fence}"
 
     def single(self, task: Task, upstream: list[Any], code: ReadCode) -> tuple[Any, ...]:
         """The task of one attempt; `upstream`: the keys or futures of its inputs in the pool."""
         payload = pickle.dumps((task, self._connection.blobs, self._surroundings.name(task)), protocol=5)
-        return run_task, self._topic, payload, self._shipped(code(task.code), task.code), *upstream
+        return run_task, self._topic, payload, self._code_argument(code(task.code), task.code), *upstream
 
     def bundle(self, key: str, group: Sequence[Task], code: ReadCode) -> tuple[Any, ...]:
         """The task of a bundle. It contains the code of each function once."""
@@ -55,19 +63,22 @@ class TaskBuilder:
         tasks = tuple((task, kinds[task.code], self._surroundings.name(task)) for task in group)
         # The key is pickled, because Dask would take a plain one for a dependency.
         payload = pickle.dumps((key, tasks, self._connection.blobs), protocol=5)
-        return run_bundle, self._topic, payload, [self._shipped(code(kind), kind) for kind in kinds]
+        return run_bundle, self._topic, payload, [self._code_argument(code(kind), kind) for kind in kinds]
 
-    def _shipped(self, data: bytes, reference: str) -> Any:
-        """Small code is part of each task. Large code has a key of its own, which each worker fetches once."""
+    def _code_argument(self, data: bytes, reference: str) -> Any:
+        """Return code as a task's argument: the bytes if it is small, or a future that each worker fetches once."""
         if len(data) <= LARGE_CODE:
             return data
         future = self._code.pop(reference, None)
         if future is None:
-            key = f"hexdag_code-{self._topic}_{reference.partition('.')[0]}"
-            future = self._connection.get({key: (bytes, data)}, None)[key]
+            digest = reference.partition(".")[0]  # a reference is "DIGEST.SIGNATURE"
+            key = f"hexdag_code-{self._topic}_{digest}"
+            graph = {key: (bytes, data)}  # one task, which just returns the code
+            future = self._connection.get(graph, resources=None)[key]
         self._code[reference] = future  # now the most recently used
         while len(self._code) > MOST_CODE:
-            self._code.pop(next(iter(self._code))).release()
+            oldest_reference = next(iter(self._code))
+            self._code.pop(oldest_reference).release()
         return future
 
     def release(self) -> None:
@@ -95,17 +106,22 @@ class Bundler:
         self._known: OrderedDict[str, KindMeasure] = OrderedDict()
 
     def group(self, tasks: Sequence[Task], slots: int) -> list[tuple[Task, ...]]:
-        """Group tasks into bundles and single ones. Bundles come first; their tasks need no input from the pool."""
+        """Return the tasks in groups that each become one Dask task: first the bundles, and then the single tasks.
+
+        A single task may depend on a bundle. A bundle only has tasks that can start at once.
+        """
         if not self._grouping:
             return [(task,) for task in tasks]
-        fit = [task for task in tasks if _fits(task)]
-        bundles = [g for g in bundled(fit, lambda task: self._known.get(task.code), slots) if len(g) > 1]
-        inside = {task.id for group in bundles for task in group}
-        return [*bundles, *((task,) for task in tasks if task.id not in inside)]
+        candidates = [task for task in tasks if _may_be_bundled(task)]
+        groups = bundled(candidates, lambda task: self._known.get(task.code), slots)  # by their earlier durations
+        bundles = [group for group in groups if len(group) > 1]
+        bundled_ids = {task.id for bundle in bundles for task in bundle}
+        single_tasks = [(task,) for task in tasks if task.id not in bundled_ids]
+        return [*bundles, *single_tasks]
 
     def all_short(self, tasks: Iterable[Task]) -> bool:
         """Whether all tasks are short, and need no input from the pool and no particular worker."""
-        return all(_fits(task) and self._known.get(task.code, KindMeasure()).short for task in tasks)
+        return all(_may_be_bundled(task) and self._known.get(task.code, KindMeasure()).short for task in tasks)
 
     def measured(self, kind: str, seconds: float, size: int) -> None:
         """Record how many seconds an attempt with some code took, and the bytes of its result."""
@@ -115,7 +131,7 @@ class Bundler:
             self._known.popitem(last=False)
 
 
-def _fits(task: Task) -> bool:
+def _may_be_bundled(task: Task) -> bool:
     """Whether a task may be bundled, can start immediately, and has small inputs."""
     if not task.shares or any(wanted.from_pool for wanted in task.inputs):
         return False
@@ -134,7 +150,7 @@ class PoolSurroundings:
     def __init__(self, connection: DaskConnection) -> None:
         self._connection = connection
         self._wanted: dict[str, Surroundings] = {}
-        self._names: dict[str, tuple[Path | None, str]] = {}  # a cluster that is restarted has another folder
+        self._names: dict[str, tuple[Path | None, str]] = {}  # with the folder for which each name was made
 
     def set(self, run: str, surroundings: Surroundings) -> None:
         """Use these surroundings for a run from now on."""
@@ -143,16 +159,22 @@ class PoolSurroundings:
             self._names.pop(run, None)
 
     def name(self, task: Task) -> str:
-        """Return the name of a task's surroundings; empty if it has none."""
-        run = key_for(task, self._wanted)
-        wanted, folder = self._wanted.get(run), self._connection.private_folder
-        if wanted is None:
+        """Return the name under which workers know a task's surroundings; empty if it has none."""
+        key = key_for(task, self._wanted)  # the run, or the version of a queue that has surroundings of its own
+        surroundings = self._wanted.get(key)
+        if surroundings is None:
             return ""
-        known = self._names.get(run)
-        if known is None or known[0] is not folder:
-            name = save(wanted, folder) if folder and wanted.host == socket.gethostname() else secrets.token_hex(4)
-            known = self._names[run] = folder, name
-        return known[1]
+        folder = self._connection.private_folder
+        if key in self._names:
+            earlier_folder, name = self._names[key]
+            if earlier_folder is folder:  # a cluster that was restarted has another folder, without the file
+                return name
+        if folder and surroundings.host == socket.gethostname():
+            name = save(surroundings, folder)  # the lab's own workers read this file
+        else:
+            name = secrets.token_hex(4)  # a new name makes a worker report its own surroundings, for comparison
+        self._names[key] = folder, name
+        return name
 
     def differences(self, run: str, found: WorkerSurroundings) -> Iterable[RunNotice]:
         """Compare the surroundings of a worker with those of a run."""
