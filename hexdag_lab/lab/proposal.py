@@ -656,7 +656,7 @@ class ProposalHandle(ProposalView):
 
         Raises:
             TimeoutError: After `timeout` seconds.
-            WouldBlock: In a cell, if only a click could decide it.
+            WouldBlock: In a notebook, if only people's votes are missing. A waiting cell can keep you from voting.
         """
         feed = self._connection.feed(self._run_id)
         wait(feed, self._is_decided, timeout, self._awaited_people, proposal=self._id)
@@ -673,7 +673,7 @@ class ProposalHandle(ProposalView):
 
         Raises:
             TimeoutError: After `timeout` seconds.
-            WouldBlock: In a cell, if only a click could end the wait.
+            WouldBlock: In a notebook, if the wait cannot end until a person decides.
 
         Example:
             >>> if p.wait_for_requests():
@@ -746,7 +746,7 @@ def submit(
         state = feed.state
         # Votes on calls of tools are proposals too, but they have their own numbers: t1, t2, and not p1, p2.
         last_number = len(state.proposals) - state.tools.opened
-        with connection.proposal_ids.next(run_id, state.proposals, last_number) as id_:
+        with connection.proposal_ids.reserve(run_id, state.proposals, last_number) as id_:
             message = ms.Propose(
                 time.time(), id_, changeset, proposer, reason, in_reply_to=earlier_id, title=title, **options
             )

@@ -1,6 +1,7 @@
 """Reads results for a person: waits for one node, raises its error, and warns of outdated values.
 
 The result of a queue's source node is journaled as a *listing*: only the numbers of the cases that its last poll found.
+In a notebook, a node is *behind* if the latest edit of its cell is not in the graph; `view.behind` says why, by node.
 """
 
 from __future__ import annotations
@@ -59,11 +60,9 @@ def results_of(connection: Connection, view: RunView, *, readable: bool = False)
     for name, record in sorted(state.nodes.items()):
         if record.state is not NodeState.SUCCEEDED:
             continue
-        # For a queue's source, try the stored copy of its value. Without one, `view.result` rebuilds it from the cases.
-        if record.result is not None and is_listing(record.result):
-            listing = latest_listing(connection.feed(view.id).state) or record.result  # a poll may have ended meanwhile
-            with suppress(HexdagError):
-                results[name] = connection.client.reader(view.id)(name, record.fence, listing)
+        if record.result is not None and is_listing(record.result):  # the source of a queue
+            with suppress(HexdagError):  # without a stored copy, `view.result` rebuilds the value from the cases
+                results[name] = _read_latest_poll(connection, view.id, name, record.fence, record.result)
                 continue
         if readable and has_only_count(record.result):  # a listing that does not name its cases cannot be rebuilt
             continue
@@ -72,11 +71,23 @@ def results_of(connection: Connection, view: RunView, *, readable: bool = False)
         else:
             with suppress(*ignored_errors):
                 results[name] = view.result(name)
+    return _wrap_if_needed(results, view)
+
+
+def _read_latest_poll(connection: Connection, run_id: str, name: str, fence: int, listing: ValueRef) -> Any:
+    """Return the stored copy of what a queue's source has returned last. A newer poll may have replaced `listing`."""
+    newer_listing = latest_listing(connection.feed(run_id).state)
+    read = connection.client.reader(run_id)
+    return read(name, fence, newer_listing or listing)
+
+
+def _wrap_if_needed(results: dict[str, Any], view: RunView) -> dict[str, Any]:
+    """Return the results as `LazyResults` if some are not loaded yet, or if a `KeyError` needs an explanation."""
     lazy_results = LazyResults(results)
-    # If a node is missing because its notebook cell is not in the graph, the `KeyError` for it is to say why.
-    lazy_results.absent = {name: why for name, why in view.behind.items() if name not in state.nodes}
+    # These nodes are missing only because their notebook cells are not in the graph.
+    lazy_results.absent = {name: why for name, why in view.behind.items() if name not in view.state.nodes}
     has_unread_results = Unread in map(type, results.values())
-    return lazy_results if lazy_results.absent or has_unread_results else results  # else a plain dict will do
+    return lazy_results if lazy_results.absent or has_unread_results else results
 
 
 def _lazy_reader(connection: Connection, view: RunView, name: str, record: NodeRecord) -> Callable[[], Any] | None:
@@ -266,25 +277,26 @@ def warn_of_outdated(view: RunView, names: Iterable[str]) -> None:
     outdated_nodes = _outdated_among(view, list(names))
     if not outdated_nodes:
         return
-    # The cause is the node itself or one above it: its result is stale, or its notebook cell is not in the graph.
+    # A cause is an outdated node or one of its upstreams that is stale, or is behind its notebook cell.
     reasons = {**view.stale, **view.behind}
-    causes = sorted(reasons.keys() & {*outdated_nodes, *view.dag.above(*outdated_nodes)})
+    candidates = {*outdated_nodes, *view.dag.above(*outdated_nodes)}
+    causes = sorted(reasons.keys() & candidates)
     # If the only outdated node is itself the cause, its name is not repeated.
     explanations = [reasons[name] if outdated_nodes == [name] else f"{name}: {reasons[name]}" for name in causes]
-    why = "; ".join(dict.fromkeys(explanations[:_NAMED]))
+    why = "; ".join(dict.fromkeys(explanations[:_NAMED]))  # the first few, each once
     verb = "is" if len(outdated_nodes) == 1 else "are"
     text = f"{listed(outdated_nodes)} {verb} outdated ({why})"
-    if any(name not in view.behind for name in causes):  # a rerun does not help against a cell that the graph lacks
+    if any(name not in view.behind for name in causes):  # a rerun only helps if some cause is a stale result
         text += f". {run_variable(view.state.run)}.run_stale() reruns the outdated nodes"
     _warn_each_time(StaleWarning(safe(text)))
 
 
 def _outdated_among(view: RunView, names: list[str]) -> list[str]:
-    """Return those of the nodes that have a result which is outdated, sorted."""
+    """Return the sorted names, among `names`, of the nodes that have succeeded and whose results are outdated."""
     outdated_nodes: Container[str]
     if len(names) > 1:
         outdated_nodes = view.outdated
-    else:  # for a single node, it is enough to look at the nodes above it, instead of the whole graph
+    else:  # `view.outdated` examines the whole graph. For one node, it is quicker to examine only its upstreams
         outdated_nodes = [name for name in names if why_outdated(view.state, name, view.behind)]
     records = view.state.nodes
     return sorted(name for name in names if name in outdated_nodes and records[name].state is NodeState.SUCCEEDED)

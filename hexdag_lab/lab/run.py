@@ -496,7 +496,8 @@ class Run:
     def wait(self, timeout: float | None = None) -> dict[str, Any]:
         """Wait until nothing is left to do. `await run` does the same.
 
-        A cell that would block the buttons does not wait for a person's vote once all nodes have results.
+        In a notebook, a waiting cell can keep you from voting. So if all nodes have results, and only people's votes
+        are missing, it returns without them.
 
         Args:
             timeout: The maximum number of seconds to wait.
@@ -507,7 +508,7 @@ class Run:
         Raises:
             RunFailed: If a node has failed, the run was cancelled, or it has a goal and no plan.
             TimeoutError: After `timeout` seconds.
-            WouldBlock: In a cell, if nodes lack results and only a click could let the run continue.
+            WouldBlock: In a notebook, if nodes lack results, and the run cannot continue until a person decides.
 
         Example:
             >>> lab.start(hx.Dag.of(load, fit)).wait(60)["fit"]
@@ -621,7 +622,8 @@ class Run:
             raise ValueError(f'apply_from must be "now", "wave" or "after:NODE", not {apply_from!r}')
         if isinstance(priority, bool) or not isinstance(priority, int):
             raise TypeError(f"priority must be a whole number, not {priority!r}")
-        start_dag = self._connection.given.get(self.id)  # the graph that `lab.start` got, if it is no version
+        # The graph that `lab.start` got, if its code was edited before the start. A change may be based on it too.
+        start_dag = self._connection.given.get(self.id)
         changeset = source_change.changeset_of(self.state, change, start_dag)
         if changeset.empty:
             raise DagError("this change has no effect")
@@ -630,7 +632,7 @@ class Run:
             # Code that an agent proposes as text later may use the owner's functions, imports and constants.
             new_specs = [node_change.new for node_change in changeset.nodes.values() if node_change.new]
             self._connection.names.share(self.id, namespaces_of(new_specs))
-        return self.proposed(
+        return self.put_to_vote(
             by,
             shipped_change,
             reason or changeset.reason,
@@ -685,7 +687,7 @@ class Run:
                 title=title,
             )
         again = other_results.run_again(state, nodes_of(state.dag, fn), bool(rerun))
-        return self.proposed(
+        return self.put_to_vote(
             by,
             replace(self._connection.shipping.restoring(state.dag, fn, again), reloads=change.reloads),
             reason or (f"new code for {', '.join(change.operations)}" if change.operations else "once more"),
@@ -1028,7 +1030,7 @@ class Run:
             if (graph := live_graph_of(connection, self.id)) is not None:
                 change = with_held_code(state, change, graph.held_code.values(), connection.shipping)
             change = with_corrected_keys(state, change, connection.shipping)
-        return self.proposed(by, change, reason, in_reply_to=in_reply_to, title=title)
+        return self.put_to_vote(by, change, reason, in_reply_to=in_reply_to, title=title)
 
     def rerun(
         self,
@@ -1124,7 +1126,7 @@ class Run:
             )
         kept = shipping.keep(value)
         text = "" if kept.codec == "json" and kept.inline is not None else whole_value(value)
-        return self.proposed(
+        return self.put_to_vote(
             by,
             other_results.set_by_hand(self.state, name, kept, who, reason, text),
             reason,
@@ -1159,7 +1161,7 @@ class Run:
             self.feed.wait(lambda state: not other_results.unstored(state, to), STORED_WITHIN)
         change = other_results.reverted(self.state, to)
         reason, title = reason or f"back to v{to}", title or f"Back to v{to}"
-        return self.proposed(by, change, reason, in_reply_to=in_reply_to, title=title)
+        return self.put_to_vote(by, change, reason, in_reply_to=in_reply_to, title=title)
 
     # -- where and whether it runs
 
@@ -1193,7 +1195,7 @@ class Run:
         more = None if cost is None else exact(cost, "cost")
         for_item = None if item is None else exact(item, "item")
         raises = Budget(seconds, more, nodes, per=per, item=for_item)
-        return self.proposed(by, Changeset.on(self.dag), reason, raises=raises, in_reply_to=in_reply_to)
+        return self.put_to_vote(by, Changeset.on(self.dag), reason, raises=raises, in_reply_to=in_reply_to)
 
     def migrate(
         self,
@@ -1225,7 +1227,7 @@ class Run:
         queue_refusals.refuse_in_queue(self.state, "migrate", node)
         name = node_name(node)
         place = checked_place(self._connection.client.workers(), to, self.dag.nodes.get(name))
-        return self.proposed(
+        return self.put_to_vote(
             by, Changeset.on(self.dag), reason, steers=Move(name, place, float(grace), restart), in_reply_to=in_reply_to
         )
 
@@ -1262,7 +1264,7 @@ class Run:
         queue_refusals.refuse_in_queue(self.state, "steer")
         note_api.wait_for_plan(self.feed, node_name(node))
         change = note_api.with_note(self.dag, self._known(node), text)
-        return self.proposed(by, change, masked_text(text), in_reply_to=in_reply_to)
+        return self.put_to_vote(by, change, masked_text(text), in_reply_to=in_reply_to)
 
     def tell(
         self, agent: Agent | str, text: str, *, by: Agent | str | None = None, via: str = "notebook"
@@ -1323,7 +1325,7 @@ class Run:
             reason: Why the run should end.
             in_reply_to: An earlier proposal of the same proposer that this one replaces.
         """
-        return self.proposed(by, Changeset.on(self.dag), reason, steers=End(), in_reply_to=in_reply_to)
+        return self.put_to_vote(by, Changeset.on(self.dag), reason, steers=End(), in_reply_to=in_reply_to)
 
     def finish(self, by: Agent | str | None = None) -> None:
         """Finish the run permanently, so that it accepts no more changes.
@@ -1704,7 +1706,7 @@ class Run:
         :meta private:"""
         return self.feed.state
 
-    def proposed(
+    def put_to_vote(
         self,
         by: Agent | str | None,
         changeset: Changeset,

@@ -293,9 +293,9 @@ def _in_place_of(
 def changeset_of(state: RunState, change: Changeset | Dag, start_dag: Dag | None) -> Changeset:
     """Return a change as a changeset. A graph is compared with the version of the run that it was made from.
 
-    If a function was edited between building `dag` and `lab.start(dag)`, the run's first version has the newer code, so
-    `dag` itself is no version. It is then passed as `start_dag`, so that `run.propose(dag.add_node(…))` still works.
-    Any other graph raises `StaleBase`.
+    If a function was edited between building `dag` and `lab.start(dag)`, the run's first version has newer code, and
+    differs from `dag`. The caller then passes `dag` as `start_dag`, so that `run.propose(dag.add_node(…))` still works.
+    A graph that was made from neither raises `StaleBase`.
     """
     if isinstance(change, Changeset):
         return change

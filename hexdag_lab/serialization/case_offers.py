@@ -49,7 +49,7 @@ def _encode(key: str, value: Any) -> Original:
     try:
         made = original(value)
         if isinstance(made, UncopiedValue):
-            made = Original(*values.written(value))  # raises the reason
+            made = Original(*values.serialize(value))  # raises the reason
     except SchemaError as error:
         raise SchemaError(f"case {key!r}: {error}") from error
     if made.size > MAX_CASE:

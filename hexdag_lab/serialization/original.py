@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 class Original(NamedTuple):
-    """Codec and bytes of a value, as in `values.written`, its large buffers, and how those are to be stored."""
+    """Codec and bytes of a value, as in `values.serialize`, its large buffers, and how those are to be stored."""
 
     codec: str
     data: bytes
@@ -43,15 +43,15 @@ class Original(NamedTuple):
 
     def copy(self) -> Any:
         """A copy of the value."""
-        return values.loaded(self.codec, self.data, map(_copied, self.buffers))
+        return values.deserialize(self.codec, self.data, map(_copied, self.buffers))
 
     def itself(self) -> Any:
         """The value in the memory of the buffers. Changing it changes this original."""
-        return values.loaded(self.codec, self.data, self.buffers)
+        return values.deserialize(self.codec, self.data, self.buffers)
 
     def as_written(self) -> Any:
         """Like `itself`, but read-only arrays stay so, and the value has the same pickle again."""
-        return values.loaded(self.codec, self.data, self.buffers, writable=False)
+        return values.deserialize(self.codec, self.data, self.buffers, writable=False)
 
     def sealed(self) -> Original:
         """The same with buffers that `copy` maps, where the system can do that. It is good for nothing else."""
@@ -98,7 +98,7 @@ def original(value: Any) -> Original | UncopiedValue:
     """The `Original` of a value; see `Original.apart`. Raises `SchemaError` if it can be neither copied nor shared."""
     beside: list[PickleBuffer] = []
     try:
-        codec, data = values.written(value, beside)
+        codec, data = values.serialize(value, beside)
     except SchemaError:
         size = values.rough_size(value)
         if size is None or size <= values.INLINE:

@@ -17,9 +17,9 @@ from . import values
 def pack_copy(queue: str, result: Mapping[Any, Any]) -> bytes:
     """Return the blob for a source's result. A case that cannot be stored has failed, and is left out."""
     try:
-        codec, data = values.written(result)
+        codec, data = values.serialize(result)
     except SchemaError:
-        codec, data = values.written({key: value for key, value in result.items() if _can_store((key, value))})
+        codec, data = values.serialize({key: value for key, value in result.items() if _can_store((key, value))})
     header = json.dumps({"codec": codec, "poll_of": queue})
     return b"\n".join([header.encode(), data])
 
@@ -32,7 +32,7 @@ def unpack_copy(blob: bytes) -> tuple[str, bytes]:
 
 def _can_store(value: Any) -> bool:
     try:
-        values.written(value)
+        values.serialize(value)
     except SchemaError:
         return False
     return True

@@ -37,7 +37,7 @@ MAX_DEPTH, MAX_ITEMS = 20, 100_000  #: larger values are pickled without a check
 
 def encode(value: Any) -> ValueRef:
     """A value in encoded form, its bytes inline. Raises `SchemaError` if it cannot be written."""
-    return kept(*written(value))
+    return kept(*serialize(value))
 
 
 def kept(codec: str, data: bytes) -> ValueRef:
@@ -52,7 +52,7 @@ def compress(value: ValueRef) -> ValueRef:
     return kept("json+zlib", zlib.compress(value.inline, 3))
 
 
-def written(value: Any, buffers: list[PickleBuffer] | None = None) -> tuple[str, bytes]:
+def serialize(value: Any, buffers: list[PickleBuffer] | None = None) -> tuple[str, bytes]:
     """Encode a value, and return the name of its codec and its bytes. Raises `SchemaError` if no codec can.
 
     If a list `buffers` is given, large buffers are appended to that list instead of being copied into the bytes.
@@ -73,10 +73,11 @@ def written(value: Any, buffers: list[PickleBuffer] | None = None) -> tuple[str,
     return "pickle", pickled(value, buffers)
 
 
-def loaded(codec: str, data: bytes, buffers: Iterable[Any] = (), *, writable: bool = True) -> Any:
-    """Decode the bytes from `written`, and return the value. Raises `SchemaError` if this process cannot read them.
+def deserialize(codec: str, data: bytes, buffers: Iterable[Any] = (), *, writable: bool = True) -> Any:
+    """Decode the bytes from `serialize`, and return the value. Raises `SchemaError` if this process cannot read them.
 
-    `buffers` are those that `written` has set aside. Without `writable`, arrays that were read-only stay so.
+    `buffers` are those that `serialize` has set aside. Arrays come back writable; with `writable=False`,
+    those that were read-only stay so.
     """
     if codec == "plain":
         from . import plain  # loads numpy, which is slow
@@ -98,7 +99,7 @@ def loaded(codec: str, data: bytes, buffers: Iterable[Any] = (), *, writable: bo
 
 def decode(ref: ValueRef, data: bytes) -> Any:
     """The value that was encoded. Raises `SchemaError` if the bytes are damaged, or cannot be read in this process."""
-    return loaded(ref.codec, checked(ref.sha256, data))
+    return deserialize(ref.codec, checked(ref.sha256, data))
 
 
 def checked(digest: str, data: bytes) -> bytes:
@@ -172,7 +173,7 @@ def _codec_for(value: Any) -> str:
 
 
 def pickled(value: Any, buffers: list[PickleBuffer] | None = None) -> bytes:
-    """A value as a pickle; `buffers` as for `written`. Raises `SchemaError`."""
+    """A value as a pickle; `buffers` as for `serialize`. Raises `SchemaError`."""
     file = io.BytesIO()
     if buffers is None:
         _dump(value, Pickler(file, protocol=5))

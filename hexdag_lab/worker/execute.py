@@ -195,9 +195,14 @@ class _Attempt:
         return self._report_success(success)
 
     def _load_and_call(self, code: bytes) -> _Success:
-        """Load the node's code and inputs, call the node, and start the preview of its result."""
+        """Load the node's code and inputs, call the node, and start the preview of its result.
+
+        Inside `with imports`, time spent on importing libraries does not count as the node's work. Inside
+        `with file_watch`, the files that the code reads are recorded.
+        """
         task, send, services, cell = self._task, self._send, self._services, self._cell
         imports = self._stopwatch.imports
+        # 1. Load the code.
         with recording_loading(self._calls, services):
             loaded = load_code(task, code, send, services)
         self._stopwatch.restart()  # the imports of a new worker are not the node's work
@@ -210,6 +215,8 @@ class _Attempt:
                 recording_loading(self._calls, services),
             ):
                 loaded, params, classes = prepare_code(loaded, task, services)
+
+            # 2. Read the inputs, and what earlier attempts have saved.
             with imports, made_of(classes):  # objects in the inputs become instances of the node's own classes
                 arguments = read_arguments(task, params, self._upstream, services)
                 checkpoint = _read_checkpoint(task, services)
@@ -220,6 +227,7 @@ class _Attempt:
             if loaded.has_safe_points:
                 self._safe_points.reach(None)  # the start is the first safe point
 
+            # 3. Call the node: once, or for each item of a map.
             scope = _node_scope(task, send, services, loaded, classes, self._upstream, self._calls)
             ctx = self._node_context(loaded, arguments, checkpoint, metrics, scope, printed)
             with imports, file_watch, recording_steps(scope, services):
@@ -233,6 +241,7 @@ class _Attempt:
             seconds = max(0.0, self._stopwatch.seconds() - scope.waited())  # to wait for a person is no work
             files = file_watch.files()
 
+            # 4. Keep the result, and start its preview.
             poll, preview = _Poll(), loaded.preview
             if task.is_poll:
                 poll = _read_poll(value, scope, services, send)
@@ -253,13 +262,15 @@ class _Attempt:
         """Build the object that `hx.context()` returns inside the node."""
         task, services, safe_points = self._task, self._services, self._safe_points
 
-        @off_the_loop()
+        @off_the_loop()  # to save may block, which must not stop the event loop that async nodes share
         def save(state: Any, bookmark: Bookmark | None) -> None:
+            """Pass a safe point, and store the node's state. `bookmark` counts its questions and proposals so far."""
             printed.flush()
-            if state is UNCHANGED:
+            if state is UNCHANGED:  # there is no new state to store
                 safe_points.reach(None, bookmark)
             else:
-                safe_points.reach(_store_checkpoint(state, services), _with_metrics(bookmark, metrics, services))
+                stored_state = _store_checkpoint(state, services)
+                safe_points.reach(stored_state, _with_metrics(bookmark, metrics, services))
 
         # If an agent runs the node, the node's own function describes the agent's task.
         own_function = loaded.fn.fn if isinstance(loaded.fn, Given) else None
@@ -480,7 +491,11 @@ def _node_scope(
 
 @contextmanager
 def _explaining_stand_ins(scope: StepScope, arguments: dict[str, Any]) -> Iterator[None]:
-    """In a dry run, explain a failure that may come from a stand-in for the result of an action that did not run."""
+    """In a dry run, add advice to a failure of the node that a real run might not have.
+
+    A dry run carries out no action, and returns a placeholder, the *stand-in*, as its result. Code that expects the
+    real result, as in `refund(order)["id"]`, may fail on the stand-in.
+    """
     try:
         yield
     except Exception as error:
@@ -492,17 +507,21 @@ def _explaining_stand_ins(scope: StepScope, arguments: dict[str, Any]) -> Iterat
 def _call_without_listeners(
     loaded: LoadedCode, task: Task, arguments: dict[str, Any], ctx: RunContext, services: WorkerServices, watch: Watch
 ) -> Any:
-    """Call the node. Where no message can come, as in a dry run, leave out the input items that would wait for one."""
+    """Call the node, without those items of its inputs that have no result because they would wait for a message.
+
+    In a dry run or a trial no message can come, so an upstream map only marks an item that calls `ctx.receive()`.
+    """
     if not task.gets_no_messages:
         return _call_node(loaded, task, arguments, ctx, services, watch)
     inputs = listening_items.PlainInputs(arguments)
-    return inputs.completed(_call_node(loaded, task, inputs.arguments, ctx, services, watch))
+    value = _call_node(loaded, task, inputs.arguments, ctx, services, watch)
+    return inputs.completed(value)  # puts the marks back into a result by key, for the next map
 
 
 def _call_node(
     loaded: LoadedCode, task: Task, arguments: dict[str, Any], ctx: RunContext, services: WorkerServices, watch: Watch
 ) -> Any:
-    """Calls the node's function, with its `when=`, timeout and validation; or its `on_error`, after a failure."""
+    """Call the node's function, with its `when=`, timeout and validation; or its `on_error`, after a failure."""
     if task.failure is not None:  # the node has failed for good, and this attempt is only for `on_error`
         return _call_on_error(loaded, task, arguments, ctx, services)
     watch.expect(loaded.fn, arguments)  # notes the files that the code and the arguments mention
@@ -581,7 +600,8 @@ def call_in_time(
         services.withdrawal.watch(running)
     step_scope = current_scope()  # None while the code is being loaded
     if step_scope is not None:
-        # Steps need to know whether an exception that they raise would reach the node's function.
+        # A question may suspend the attempt by raising an exception. That only works if it was asked from the node's
+        # own code, and not from a thread or a task that the node has started; `running.is_here` tells which.
         step_scope.attempt.is_own_code = running.is_here
 
     def make_call(running: RunningCall) -> Any:

@@ -109,8 +109,8 @@ def calls_of(task: Task, send: SendMessage, services: WorkerServices, *, is_priv
         settings,
         services.wrap_link(functions),
         is_private=is_private,
-        # A study's experiments may only call the routes (address and model) that the run itself has called. So a trial
-        # of a proposal must not add routes: nobody has approved its code yet.
+        # The lab notes each route (address and model) that a node calls, and later lets a study's experiments call only
+        # those. A trial of a proposal must not add to that list, because nobody has approved its code yet.
         notes_routes=task.kind.is_real,
         may_wait=task.is_in_run,
     )

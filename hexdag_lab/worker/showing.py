@@ -48,7 +48,7 @@ def _first_metrics(numbers: Mapping[str, Any]) -> bytes:
     preview = {"metrics": first}
     if "directions" in numbers:
         preview["directions"] = {name: best for name, best in numbers["directions"].items() if name in first}
-    return values.written(preview)[1] if first else b""
+    return values.serialize(preview)[1] if first else b""
 
 
 def _numbers(value: Any, reported: Metrics) -> dict[str, Any]:

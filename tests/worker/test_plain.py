@@ -206,7 +206,7 @@ def test_a_pickle_that_calls_itself_plain_is_not_run(tmp_path):
 
     for data in (pickle.dumps(Acts()), framed(pickle.dumps(Acts()))):
         with pytest.raises(SchemaError, match="not valid plain data"):
-            values.loaded("plain", data)
+            values.deserialize("plain", data)
     assert not (tmp_path / "ran").exists()
 
 

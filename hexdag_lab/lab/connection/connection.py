@@ -244,7 +244,7 @@ class Connection:
         if self.shares:
             self.run(self._succession.resume(run))
 
-    def _journal_if_unled(self, queue: str, command: Message | None) -> Any:
+    def _decide_if_leaderless(self, queue: str, command: Message | None) -> Any:
         """Journal a command for a queue that nobody leads, and return its answer. Returns None if it has a leader.
 
         To lead it for that would start real cases, even on a version that the command is about to revert."""
@@ -305,13 +305,16 @@ class Connection:
         Raises `Refused` if the command is rejected, and `StoreAway` if this region is known to be cut off.
         """
         self._check_sendable(message)
-        # A notebook keeps its own runs going. If their leader has just left, take the lead, or ask the new leader.
+        # `_succession` has the runs that this notebook keeps going. If the leader of such a run has just left, `check`
+        # takes the lead, or asks the new leader to continue the run.
         if run in self._succession and not self.has_leader(run):
             self.run(self._succession.check())
         is_for_queue = isinstance(message, (Propose, *QUEUE_COMMANDS)) and self.feed(run).state.queue is not None
-        if is_for_queue and (own_answer := self._journal_if_unled(run, message)) is not None:
-            return own_answer
-        if not self._needs_no_leader(run, message) and not self.has_leader(run):
+        if is_for_queue:
+            own_answer = self._decide_if_leaderless(run, message)
+            if own_answer is not None:  # the queue had no leader, so this process has decided
+                return own_answer
+        if not self._can_decide_here(run, message) and not self.has_leader(run):
             can_start_leader = self._entrance.launch is not None
             if not can_start_leader:
                 return self._save_for_next_leader(run, message)
@@ -342,12 +345,13 @@ class Connection:
             if not isinstance(message, DECISIONS):
                 raise
             state = self._catch_up(run)
-            refuse_unled(state, run, self._entrance.keys.signed(state, message))  # it may have been decided meanwhile
+            signed_message = self._entrance.keys.signed(state, message)
+            refuse_unled(state, run, signed_message)  # raises what a leader would, say if the vote is over by now
             return BallotSaved(run)
         if not self.leads:  # the answer may come before its events, and the caller must see what the command has done
             self._catch_up(run)
         if isinstance(message, StartRun):
-            self.keep_going(run)
+            self.keep_going(run)  # if the leader leaves, this notebook continues the run
         return leader_answer
 
     def _sign_and_send(self, run: str, message: Message) -> Any:
@@ -360,7 +364,7 @@ class Connection:
             signed_message = self._signed(run, message)
             try:
                 reply = self.client.command(run, signed_message)
-                if self._needs_no_leader(run, message):
+                if self._can_decide_here(run, message):
                     # If the leader leaves before it answers, this process decides the queue's command itself.
                     self._wait_or_decide_here(run, reply)
                 return answer(reply)  # waits for the reply, and raises it if it is a `Refused`
@@ -375,7 +379,7 @@ class Connection:
                 last_refusal = refused
         raise last_refusal
 
-    def _needs_no_leader(self, run: str, message: Message) -> bool:
+    def _can_decide_here(self, run: str, message: Message) -> bool:
         """Whether this is a command for a queue that this process can decide itself, if the queue has no leader."""
         if not isinstance(message, QUEUE_COMMANDS) or not self._may_lead_briefly:
             return False
@@ -385,7 +389,7 @@ class Connection:
         """Wait for the reply to a command in the inbox. If the leader leaves first, decide the command here."""
         while not reply.done() and not wait([reply], LEADER_CHECK).done:
             with suppress(StoreAway):  # the command is saved, and its reply may still come
-                self._journal_if_unled(queue, None)
+                self._decide_if_leaderless(queue, None)
 
     def read(self, run: str) -> RunState:
         """Return a run as the store has it now, and keep its feed up to date. The run is not continued."""
@@ -505,8 +509,11 @@ class ProposalIds:
         self._lock = threading.Lock()
 
     @contextmanager
-    def next(self, run: str, known: Container[str], after: int) -> Iterator[str]:
-        """Reserve an id, as "fit/p3", for the block: the first above `after` that is not `known` or reserved."""
+    def reserve(self, run: str, known: Container[str], after: int) -> Iterator[str]:
+        """Yield a free id, such as "fit/p3", and keep other threads from taking it until the `with` block ends.
+
+        It has the first number above `after` whose id is neither `known` nor reserved.
+        """
         with self._lock:
             ids = (f"{run}/p{number}" for number in count(after + 1))
             free_id = next(id_ for id_ in ids if id_ not in known and id_ not in self._in_use)

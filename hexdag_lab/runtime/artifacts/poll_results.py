@@ -59,7 +59,7 @@ def read_poll(listing: ValueRef, shipping: Shipping, feed: StateFeed, *, lag: fl
     codec, data = unpack_copy(blob)
     if codec not in DATA_CODECS:
         shipping.key.check_value(listing, "the result of this poll")
-    return values.loaded(codec, data)
+    return values.deserialize(codec, data)
 
 
 def _fetch(blobs: Blobs, listing: ValueRef) -> bytes | None:

@@ -103,15 +103,15 @@ class Shipping:
     def _ship_all(self, specs: Iterable[NodeSpec]) -> list[NodeSpec]:
         """Store the code of some specs, and return the shipped specs. Equal code is packed only once.
 
-        `_ship` has a cache for that, but only for code whose digest covers all that it uses. Other code, such as code
-        with an API key, is shared just within this call: a sweep of 100 nodes packs its model client once.
+        `_ship` caches most code across calls. It cannot cache code that may change while its digest stays, such as code
+        that uses an API key. Such code is reused within this call only: a sweep of 100 nodes packs its client once.
         """
         checked_blobs = set[str]()
         first_by_key: dict[Content, NodeSpec] = {}
         shipped_specs = []
         for spec in specs:
-            key = _key_within_call(spec)  # None if the code is left to `_ship`
-            prepared_spec = self._prepared(spec)
+            key = _key_within_call(spec)  # None for code that `_ship` caches, or that cannot be reused
+            prepared_spec = self._prepared(spec)  # checks its parameters, and applies the lab's `previews=False`
             if key is not None and key in first_by_key:
                 shipped_spec = _shipped_like(first_by_key[key], prepared_spec)
             else:
@@ -136,24 +136,27 @@ class Shipping:
             if not spec.blob:
                 return spec.shipped(self._put(pack(spec)))
             self._renew_code(spec.blob, checked_blobs)  # if the blob is already lost, the node will fail and say so
-            return self.with_classes(spec)
-        key = _cache_key(spec)
-        cached_code = self._known.get(key) if key else None
-        if (
-            cached_code is not None
-            and self._matches_globals(cached_code.reference, spec, checked_blobs)
-            and self._renew_code(cached_code.reference, checked_blobs)
-        ):
+            return self.with_classes(spec)  # adds the classes of new parameters to the stored code
+        if (cached_code := self._reusable_code(spec, checked_blobs)) is not None:
             return spec.shipped(cached_code.reference, cached_code.source)
         spec, data = _pack_consistently(spec)
         reference = self._put(data)
         checked_blobs.add(reference)
-        key = _cache_key(spec)  # again, because packing may have found newer code
+        key = _cache_key(spec)  # only now, because packing may have found newer code
         # Voters read the node's source, with that of its tools. A node that came as text has its source already.
         source = None if is_text(spec) else with_tools(source_of_node(spec), spec)
         if key:
             self._cache(key, _StoredCode(_functions(spec), reference, source))
         return spec.shipped(reference, source)
+
+    def _reusable_code(self, spec: NodeSpec, checked_blobs: set[str]) -> _StoredCode | None:
+        """Return the cached code of a spec, unless its globals have changed since, or its blob is lost."""
+        key = _cache_key(spec)
+        cached_code = self._known.get(key) if key else None
+        if cached_code is None or not self._matches_globals(cached_code.reference, spec, checked_blobs):
+            return None
+        is_stored = self._renew_code(cached_code.reference, checked_blobs)
+        return cached_code if is_stored else None
 
     def _cache(self, key: Content, code: _StoredCode) -> None:
         with self._lock:
@@ -286,8 +289,8 @@ class Shipping:
     def _with_kept_code(self, specs: Mapping[str, NodeSpec]) -> dict[str, NodeSpec]:
         """Return the specs, by name, that already have stored code and can keep it.
 
-        So a change of a parameter does not bring along what the user has edited in the function since. A warning says
-        that such an edit is left out.
+        Say the user edits `fit`, and then proposes only `depth=3` for its node. The node keeps the old code of `fit`,
+        and a warning says that the edit is left out.
         """
         checked_blobs = set[str]()
         edits_by_blob: dict[str, list[str]] = {}  # the nodes of a sweep share their code, which is compared only once
@@ -307,12 +310,12 @@ class Shipping:
                 continue
             if code_edits:
                 _refuse_unstored_globals(name, spec, code_edits)
-            if code_edits and is_first_with_blob:
-                fix = f"reload({spec.code.name}) on the run or queue proposes that edit"
-                self._warn_of_edits(spec, code_edits, fix)
+                if is_first_with_blob:  # one warning for a whole sweep
+                    fix = f"reload({spec.code.name}) on the run or queue proposes that edit"
+                    self._warn_of_edits(spec, code_edits, fix)
             if class_edits:
                 self._warn_of_edits(spec, class_edits, "to propose that edit, set the parameter to a new object")
-            kept_specs[name] = self.with_classes(spec)
+            kept_specs[name] = self.with_classes(spec)  # adds the classes of new parameters to the stored code
         return kept_specs
 
     def _is_signed(self, reference: str) -> bool:

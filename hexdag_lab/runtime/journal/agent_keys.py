@@ -83,9 +83,10 @@ def admitted(message: Signable, now: float) -> Signable | Refused:
 
 
 def _with_renewal(state: RunState, message: Signable) -> RunState:
-    """Return the state with the renewal of an expired proposal, if the message is a ballot that opens such a renewal.
+    """Return the state as it will be once a ballot has renewed an expired proposal; unchanged for other messages.
 
-    The renewal does not exist yet. It is worked out as the leader will, so that the signature can cover it."""
+    Such a ballot opens a copy of the proposal, the *renewal*, and is the first vote on that copy. Its signature has to
+    cover the copy, which does not exist yet. So the copy is computed here, just as the leader will compute it."""
     if not isinstance(message, ms.CastBallot) or not message.renews:
         return state
     renewal = proposal_renewal.renewal(state, message.renews, max(message.at, state.at))
@@ -150,10 +151,12 @@ class Keys:
         if not isinstance(message, Signable) or message.proof is not None:  # it needs no signature, or has one
             return message
         member = state.seats.get(message.by)
-        if member is None or not member.key or self._public(message.by) != member.key:
+        if member is None or not member.key:  # the run knows no key of this sender
             return message
-        state = _with_renewal(state, message)
-        if _has_unknown_subject(state, message):
+        if self._public(message.by) != member.key:  # this process does not have that key
+            return message
+        state = _with_renewal(state, message)  # adds the proposal that the message itself opens, if any
+        if _has_unknown_subject(state, message):  # a signature has to cover the proposal or question
             return message
         # Each signature has a higher counter than the last, so that none can be used twice.
         counter = self._next_counter(message.by, state.counters.get(message.by, 0))

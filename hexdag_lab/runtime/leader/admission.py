@@ -72,10 +72,11 @@ def _check_fields(message: ms.Message) -> ms.Message:
     message = checked(message)
     if not 0 <= message.at < LATEST:
         raise SchemaError(f"{type(message).__name__}.at must be a time in unix seconds, not {message.at}")
-    # `steers` is what a proposal asks for instead of a change of the graph. A node's move to another worker may wait
-    # for a safe point forever, so an infinite `grace` is kept from the check.
+    # A proposal to move a node to another worker has the details in `steers`, which need a check of their own.
     if isinstance(message, ms.Propose) and isinstance(move := message.steers, Move):
-        checked(replace(move, grace=0.0) if move.grace == inf else move)
+        if move.grace == inf:  # a valid time to wait for the node's next checkpoint, but `checked` refuses infinity
+            move = replace(move, grace=0.0)
+        checked(move)
     return message
 
 

@@ -132,13 +132,17 @@ class Batch:
         return puts, appends
 
     def _records_for_later_runs(self, run: str) -> dict[str, bytes]:
-        """Return, by key, how a run's votes turned out, the trust earned on its tool calls, and its latest actions."""
+        """Return, by key, what later runs are to learn from this one, if the batch has changed any of it."""
         state, events, records = self.states[run], self.events[run], {}
+        # Lessons: how the run's proposals turned out, from which voters earn their trust.
         if any(isinstance(event, ENDS) for event in events) and state.resting:
             records[store_schema.lessons(run)] = _lessons(state)
+        # Credits: the trust that was earned on calls of tools.
         tool_credits = _credits(state)
-        if tool_credits and tool_credits != _credits(self._before.get(run) or RunState()):
+        old_state = self._before.get(run) or RunState()
+        if tool_credits and tool_credits != _credits(old_state):
             records[store_schema.tool_credits(run)] = _latest_that_fit(tool_credits)
+        # The latest actions, so that a later run can warn if it repeats one.
         if (actions := state.steps.latest_actions) and _saves_actions(state, events):
             records[store_schema.actions(run)] = _latest_that_fit(actions)
         return records

@@ -198,12 +198,13 @@ class Controller:
                 self._cluster_adapts = await pool.want_workers(sum(map(case_leases.wanted_workers, queues)))
 
     async def _stay_awake(self) -> None:
-        """Keeps the machine awake while a study runs, and wakes the controller if it has slept anyway."""
+        """Keep the machine from sleeping while a study runs. If it has slept anyway, have the main loop report that."""
         lock = WakeLock()
         try:
             while True:
                 await asyncio.sleep(HEARTBEAT)
-                if self._sleep.beat():
+                has_slept = self._sleep.beat()  # a long gap since the last beat means that the machine has slept
+                if has_slept:
                     self._inbox.wake()
                 if any(state.study is not None for state in self._runs.live.values()):
                     lock.hold()
@@ -443,6 +444,7 @@ class Controller:
         # If nobody waits for these reports, collect more for a moment, so that one commit has them all.
         if self._can_wait(new_items):
             new_items += await self._inbox.linger(BATCH_WINDOW, _is_progress)
+        # A run whose tick is among the postponed items needs no second one.
         ticks = [tick for tick in self._timers.ticks(self._runs.live) if not _has_tick(postponed_items, tick.run)]
         # If this machine has slept, a study's deadline moves. The study has to hear of that first, because a tick
         # would find the old deadline passed, and end the study.
@@ -638,15 +640,17 @@ class Controller:
         if isinstance(message, Refused):
             batch.replies.append((item, message))
             return
-        if isinstance(message, ms.CallsReported):
+        if isinstance(message, ms.CallsReported):  # the answer tells the attempt whether to stop, and how fast to call
             message = self._with_closing_and_pace(run, batch.state(run), message)
         was_resting = batch.state(run).resting
         batch.apply(run, message, item)
         # Only live runs hear when the pool's capacity changes. So a run gets the latest one when it wakes or starts.
         capacity = self._runs.offered
-        if was_resting and not batch.state(run).resting and capacity is not None:
+        has_woken = was_resting and not batch.state(run).resting
+        is_start = isinstance(message, ms.StartRun | ms.StartStudy)
+        if has_woken and capacity is not None:
             batch.apply(run, capacity, None)
-        if isinstance(message, ms.StartRun | ms.StartStudy) and capacity is not None:
+        if is_start and capacity is not None:
             batch.apply(run, capacity, None)
         # Nobody waits for a reply to an agent's answer from another process. One is stored all the same, so that the
         # next leader does not decide that answer again.
@@ -702,9 +706,10 @@ class Controller:
             puts[store_schema.OFFSET] = str(batch.offset).encode()
         for run, events in batch.events.items():
             state = batch.state(run)
+            # Warn the user of model answers that were replayed instead of sampled anew, and of repeated actions.
             for notice in (*sample_notices(state, events), *repeat_notices(state, events)):
                 self._surroundings.add(run, notice)
-            self._surroundings.write(run, puts)  # the run's new notices
+            self._surroundings.write(run, puts)  # adds the run's new notices to `puts`
             if state.resting:  # readers who see the end of a run also see its last output
                 self.feed(run).log.write(store_schema.log(run), puts)
         return puts, appends

@@ -102,6 +102,7 @@ class EffectHandlers:
         elif isinstance(effect, ef.AskReply):
             self._desk.ask_reply(run, effect.turn, effect.agent)
         elif isinstance(effect, ef.Submit) and any(task.is_in_test for task in effect.tasks):
+            # A test of a proposal on past cases comes as a single task, which first needs those cases' recordings.
             self.queues.add(run, partial(self._submit_test, effect.tasks[0], state))
         else:
             self.queues.add(run, partial(self._perform, run, effect))

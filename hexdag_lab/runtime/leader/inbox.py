@@ -140,7 +140,7 @@ class Timers:
         for run in due_runs:
             state = states[run]
             now = self._run_time(run, state)
-            # Cache the due time after `now`. If this tick changes nothing, the old one would cause tick after tick.
+            # Cache the first due time after `now`. Otherwise a tick that changes nothing would be due again and again.
             self._due_times[run] = state, state.next_due(now)
             ticks.append(InboxItem(run, ms.Tick(now)))
         return ticks

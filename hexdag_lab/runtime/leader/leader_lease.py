@@ -339,9 +339,14 @@ HEALTH_REPEAT = 5.0  #: seconds between two records, if nothing but memory and h
 
 
 async def keep_health(store: Store, workers: Callable[[], Sequence[Worker]], lease: Callable[[], Lease | None]) -> None:
-    """Write the state of the workers to the store for other processes, endlessly."""
+    """Keep writing the workers' states to the store, where other processes read them, until this task is cancelled.
+
+    A change of state is written promptly. Memory and heartbeats change all the time, so they alone cause a write only
+    every `HEALTH_REPEAT` seconds.
+    """
     repetition = Repetition(HEALTH_REPEAT)
     while True:
+        # A worker that is just threads of this process has no heartbeat of its own, and is alive now.
         rows = tuple(replace(row, heartbeat=row.heartbeat or time.time()) for row in workers())
         states = [(row.id, row.state, row.nodes, row.why) for row in rows]
         if repetition.due(states) and await tell_health(store, rows, lease()):

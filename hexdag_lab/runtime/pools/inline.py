@@ -78,6 +78,30 @@ class _InlineAttempt:
         self.outcome: AttemptOutcome | None = None
 
 
+class _Reports:
+    """Sends an attempt's reports to the controller, but holds back the report of its end until `send_end`."""
+
+    def __init__(self, put: SendMessage) -> None:
+        self._put = put
+        self._final_reports: list[object] = []
+        self._end_sent = threading.Lock()  # held until `send_end`
+        self._end_sent.acquire()
+
+    def send(self, message: object) -> None:
+        if isinstance(message, ENDS):
+            self._final_reports.append(message)
+        elif isinstance(message, PreviewMade):
+            with self._end_sent:  # a slow preview comes from another thread, and must not overtake the result
+                self._put(message)
+        else:
+            self._put(message)
+
+    def send_end(self) -> None:
+        for message in self._final_reports:
+            self._put(message)
+        self._end_sent.release()
+
+
 class InlinePool:
     """A pool of `slots` threads in this process. `capabilities`: what nodes may require, as in
     `@node(requires={"gpu"})`. Raises `ValueError` for one with a count, as "gpu=2": nothing is counted here."""
@@ -122,11 +146,12 @@ class InlinePool:
     def surround(self, run: str, surroundings: Surroundings) -> None:
         """Remember the process settings that a run expects, and warn of each that differs on this pool's threads."""
         self._surroundings[run] = surroundings
-        if is_version_key(run):  # not a run, but one version of a queue, whose settings `_execute` applies
+        # `run` may also name one version of a queue. `_execute` applies such settings itself, so none will differ.
+        if is_version_key(run):
             return
         is_from_this_process = (surroundings.host, surroundings.pid) == (socket.gethostname(), os.getpid())
         if not is_from_this_process:
-            actual = here(of_main_thread=False)
+            actual = here(of_main_thread=False)  # the settings that the pool's threads have
         elif surroundings.settings.get("sklearn"):
             # The threads of one process share all settings except scikit-learn's, which they do not inherit.
             actual = replace(surroundings, settings={**surroundings.settings, "sklearn": {}})
@@ -299,32 +324,18 @@ class InlinePool:
         # The lab may have withdrawn the attempt, or put it on hold, while it waited for its slot.
         if not self._is_wanted(attempt) or not self._claim(attempt):
             return
-        final_reports: list[Any] = []
-        end_reported = threading.Lock()  # a gate, which stays closed until `final_reports` are sent
-        end_reported.acquire()
-
-        def send(message: object) -> None:
-            if isinstance(message, ENDS):
-                final_reports.append(message)  # sent below, once the pool has the value that the lab may ask for
-            elif isinstance(message, PreviewMade):
-                with end_reported:  # a slow preview comes from another thread, and must not overtake the result
-                    self._put(task.run, message)
-            else:
-                self._put(task.run, message)
-
+        reports = _Reports(lambda message: self._put(task.run, message))
         upstream = {name: upstream_attempt.outcome or NOTHING for name, upstream_attempt in attempt.upstream.items()}
         self._busy[task.id] = task.node
         try:
-            outcome = self._execute(attempt, upstream, send, services)
+            outcome = self._execute(attempt, upstream, reports.send, services)
         finally:
             del self._busy[task.id]
         attempt.upstream = {}  # otherwise a chain would keep the values of all its upstreams in memory
         with self._lock:  # from here on, `_link_to_upstream` sees the outcome, and adds no more dependents
             attempt.outcome = outcome
             dependents, attempt.dependents = attempt.dependents, []
-        for message in final_reports:
-            self._put(task.run, message)
-        end_reported.release()
+        reports.send_end()  # only now, because the lab may ask for the value as soon as it hears of the end
         if not outcome.ok and self._is_wanted(attempt):  # there is no result to hold
             self._held.pop(task.id, None)
         self._upstream_ended(dependents)
@@ -343,7 +354,8 @@ class InlinePool:
         settings_key = key_for(task, self._surroundings)
         if settings_key != task.run:  # the task's version of a queue has settings of its own
             return in_process.execute_pinned(task, code, upstream, send, services, self._surroundings[settings_key])
-        # With one scope for all runs, they share their globals. Programs for this pool rely on that to count calls.
+        # All runs get the same scope, and so share one copy of the code's globals. Programs for this pool rely on that,
+        # as with a global list in which a node counts how often it was called.
         return execute_watched(task, code, upstream, send, services, scope="", alone=False)
 
     def _services(self, seat: SlotClaim, withdrawal: Withdrawal) -> WorkerServices:

@@ -112,7 +112,7 @@ def _encode(items: Sequence[MapItem], ended: EndedItems) -> ValueRef:
 
 def _storable(outcome: ItemOutcome) -> ItemOutcome:
     try:
-        values.written(outcome.value)
+        values.serialize(outcome.value)
     except SchemaError as error:
         return ItemOutcome("failed", failure=failure_of(error))
     return outcome

@@ -121,7 +121,7 @@ def _preview(value: Any, ref: ValueRef | None) -> str:
 
 
 def _kept(ending: ToolEnding, store: Callable[[bytes], ValueRef]) -> ValueRef:
-    codec, data = values.written(ending.value) if ending.error is None else _written_error(ending.error)
+    codec, data = values.serialize(ending.value) if ending.error is None else _written_error(ending.error)
     if len(data) <= MAX_INLINE:
         return values.kept(codec, data)
     return store(data)._replace(codec=codec)
@@ -147,7 +147,7 @@ def ending_of(outcome: StepOutcome, fetch: Callable[[ValueRef], bytes]) -> ToolE
 
 def _written_error(error: BaseException) -> tuple[str, bytes]:
     """The error of an HTTP client holds its request, with the key. Stars of the same length keep the pickle whole."""
-    codec, data = values.written(_storable(error))
+    codec, data = values.serialize(_storable(error))
     for secret in (each.encode(errors="replace") for each in secrets_near(error) if len(each) >= MIN_SECRET):
         data = data.replace(secret, b"*" * len(secret))
     return codec, data
@@ -182,7 +182,7 @@ def rebuild_error(kind: type[BaseException], args: tuple[Any, ...], fields: dict
 
 
 def _copy(value: Any) -> Any:
-    return values.loaded(*values.written(value))
+    return values.deserialize(*values.serialize(value))
 
 
 def _can_copy(value: Any) -> bool:

@@ -53,7 +53,7 @@ def execute_watched(
     Args:
         scope: Names the copy of the code to load. Attempts with the same scope share their globals.
         alone: Whether this process runs nothing else, except attempts of the same run that share one slot.
-        joins: Whether some of those attempts are running now.
+        joins: Whether this attempt joins such a shared slot, in which others are already running.
         wanted: The process settings of the user's program, if this worker has applied them.
     """
     watch = _ProcessWatch(task, send, services, alone=alone, joins=joins, wanted=wanted)
@@ -63,11 +63,11 @@ def execute_watched(
     token = run_code.set(RunCode(scope, watch.on_load, warn=warn_user, addresses=watch.addresses))
     try:
         with notices_to(send):
-            # A task with stages is a queue's walker, which takes cases through those stages.
-            if task.is_in_test:
-                attempt = partial(walker.walk, task) if task.stages else partial(execute, task, code, upstream)
+            is_walker = bool(task.stages)  # a walker takes a queue's cases through these stages
+            if task.is_in_test:  # it runs dry, on the recordings of past cases
+                attempt = partial(walker.walk, task) if is_walker else partial(execute, task, code, upstream)
                 return dry_job.DryJob(task, send, services).run(attempt)
-            if task.stages:
+            if is_walker:
                 return walker.walk(task, send, services)
             return execute(task, code, upstream, watch.send_after_warnings, services)
     finally:
@@ -84,20 +84,23 @@ class _ProcessWatch:
     ) -> None:  # fmt: skip
         self._task, self._send, self._slot_claim = task, send, services.seat
         self._alone, self._wanted = alone, wanted
-        self._draws = DrawWatch(alone and not joins)
-        self._variables = VariableWatch()
+        has_generators_to_itself = alone and not joins
+        self._draws = DrawWatch(has_generators_to_itself)  # finds unseeded draws from random generators
+        self._variables = VariableWatch()  # finds changes of globals
+        # Finds addresses in the user's modules, such as a database's URL, that are not the same on this worker.
         self.addresses = AddressWatch(lambda text: send(RunNotice(text, text)))
 
     def on_load(self, loaded: LoadedCode, packed_code: bytes) -> None:
         """Note the state of the random generators and variables that some code uses, before that code runs."""
         task = self._task
         mentions_random = b"andom" in packed_code  # "random" or "Random"; other code is not searched
-        self._draws.watch(_references_of(loaded.fn, is_searched=mentions_random))
-        if self._slot_claim is not None:
+        self._draws.watch(_references_of(loaded.fn, search=mentions_random))
+        if self._slot_claim is not None:  # attempts that share its slot need to know whether it seeds the generators
             self._slot_claim.habits = partial(_habits_of, loaded.fn)
         if self._alone and task.in_notebook:
             self._variables.watch(loaded)
-        if self._wanted is not None:
+        if self._wanted is not None:  # warn of settings that a worker only gets from another node's `setup=`
+            # A queue's task loads the code of several stages, so the warning names the stage's function.
             node = getattr(loaded.fn, "__name__", task.node) if task.stages else task.node
             for notice in _missing_setups(self._wanted, node, loaded, packed_code):
                 self._send(notice)
@@ -111,8 +114,9 @@ class _ProcessWatch:
             for name in self._variables.end():
                 send(change_notice(task.node, task.label, name))
         elif type(message) is Failed and self._slot_claim is not None and self._slot_claim.warning:
+            # This async node has blocked, and others went on beside it, which may be why it has failed.
             send(RunNotice(f"{task.label} was blocked", self._slot_claim.warning))
-        self.addresses.compare()  # a node may import a module inside its function
+        self.addresses.compare()  # again, because the node may have imported further modules while it ran
         send(message)
 
     def end(self) -> None:
@@ -134,21 +138,21 @@ def _missing_setups(wanted: Surroundings, node: str, loaded: LoadedCode, data: b
 
 
 def _habits_of(fn: Callable[..., Any]) -> CodeHabits:
-    reach = _references_of(fn, is_searched=True)
+    reach = _references_of(fn, search=True)
     return CodeHabits(reach.seeds_globally, reach.lists_all_tasks)
 
 
-def _references_of(fn: Callable[..., Any], *, is_searched: bool) -> References:
-    """Return the random generators and names that a function refers to; an empty result unless `is_searched`.
+def _references_of(fn: Callable[..., Any], *, search: bool) -> References:
+    """Return the random generators and names that a function refers to. Without `search`, assume that it has none.
 
-    The result is cached even if it is empty, because it also remembers which generators were already warned of.
+    Each function keeps its `References`, even empty ones, because they also record which warnings the user has had.
     """
-    key = id(fn), is_searched
+    key = id(fn), search
     if (cache_entry := _cached_references.get(key)) is not None:
         _, references = cache_entry
         return references
     try:
-        references = References.of(fn) if is_searched else References()
+        references = References.of(fn) if search else References()
     except Exception as error:  # looking at users' objects runs their code
         _log.info("cannot search the code of a node for random generators: %r", error)
         references = References()
