@@ -5,10 +5,12 @@ import time
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.views.model.boxes.pictures import run_picture
 from hexdag_lab.views.model.decision import decision
 from tests.runtime.kit import open_gate, pass_gate
 
-from .plans import add_members, new_lab, root_cause
+from .plans import add_members, new_lab, plan, root_cause, start
+from .screens import Screen
 
 
 def alert(gate: str) -> str:
@@ -43,3 +45,20 @@ def test_a_card_counts_the_rerun_of_a_node_that_has_finished_during_the_vote(lab
     assert after["summary"] == "1 step changed · no new code · runs 1 step again"
     assert after["lost"]["nodes"] == ["root_cause"]
     assert (proposal.effect, after["seen"]) == (effect, before["seen"])
+
+
+def edit(lab, run, original, left_out):
+    """Untick a step, as the page does, and wait until the edit is applied."""
+    rows = decision(run.state, run.state.proposals[original.id], time.time(), "dana")["added"]["rows"]
+    kept = [row["node"] for row in rows if row["node"] != left_out]
+    screen = Screen(lab, only=run)
+    assert screen.act("edit", proposal=original.id, kept=kept, values=[]) == ""
+    screen.bench.stop()
+    assert original.wait(30) == "SUPERSEDED"
+
+
+def test_an_edited_plan_is_the_work_of_its_proposer_and_its_editor(lab):
+    run = start(lab)
+    original = run.propose(plan(run, ["cart", "mail"]), by="sre")
+    edit(lab, run, original, "mail_check")
+    assert [box["head"]["by"] for box in run_picture(run.state)["boxes"] if "head" in box] == ["sre and dana"]

@@ -170,7 +170,7 @@ class _Sheet:
             details = [facts, shortened(self._picture["notes"][node], MAX_NOTE)]
         return [
             chip.get("label") or self._titles.get(node, name),
-            *filter(None, [change, *details, chip.get("byline", "")]),
+            *filter(None, [change, *details, chip.get("byline", ""), chip.get("changed", "")]),
         ]
 
     def draw_waves(self) -> Iterator[str]:
@@ -312,7 +312,8 @@ def _inset(box: Box) -> int:
 
 def _head_texts(head: BoxHead) -> tuple[str, str]:
     version = f"v{head['version']}" if head["version"] > 1 else ""
-    return f"{head.get('letter', '')} {head['title']}".strip(), " · ".join(filter(None, [head["by"], version]))
+    byline = " · ".join(filter(None, [head["by"], version, head.get("changed")]))
+    return f"{head.get('letter', '')} {head['title']}".strip(), byline
 
 
 def _chip_height(lines: Sequence[str]) -> int:

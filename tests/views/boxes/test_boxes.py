@@ -63,6 +63,33 @@ def test_the_nodes_of_one_version_are_a_box_with_its_author_and_title(run):
     ]
 
 
+def set_value(run, name, by, **params):
+    spec = run.dag.nodes[name]
+    apply(run, on(run).replace_node(name, spec.but(params={**spec.params, **params})), by=by)
+
+
+def test_a_node_names_the_others_who_have_changed_its_values(run):
+    def changed():
+        return run_picture(run.feed.state)["boxes"][1]["chips"][0].get("changed")
+
+    apply(run, on(run).add_node(node("logs", "alert", params={"service": "cart"})))
+    set_value(run, "logs", "sre", service="mail")
+    apply(run, on(run).add_node(node("disk")).add_edge("disk", "logs"), by="dba")
+    assert changed() is None
+    set_value(run, "logs", "dba", service="stock")
+    assert changed() == "changed by dba · v5"
+    assert "changed by dba · v5" in run_svg(run.feed.state)
+    set_value(run, "logs", "sre", service="cart")
+    assert changed() == "changed by sre and dba · v6"
+
+
+def test_the_box_of_a_table_counts_the_nodes_that_others_have_changed(run):
+    apply(run, with_services(on(run), ["cart", "mail", "stock"], "alert"))
+    for step in ("pull_logs", "pull_metrics", "diagnose"):
+        set_value(run, f"{step}_cart", "dba", service="basket")
+    assert run_picture(run.feed.state)["boxes"][1]["head"]["changed"] == "3 changed by dba · v5"
+
+
 def test_a_single_new_node_has_no_box_and_still_names_its_author(run):
     apply(run, on(run).add_node(node("logs", "alert")))
     assert run_picture(run.feed.state)["boxes"][1] == {

@@ -34,6 +34,7 @@ class BoxHead(TypedDict):
     version: int  # 0 while it is only proposed
     letter: NotRequired[str]  # of a proposal that is not applied
     proposal: NotRequired[str]
+    changed: NotRequired[str]  # as in `Chip`, for the nodes of its table
 
 
 class Chip(TypedDict):
@@ -42,6 +43,7 @@ class Chip(TypedDict):
     nodes: list[int]
     label: NotRequired[str]  # of a stack: "fit × 200"
     byline: NotRequired[str]  # who added it, if no box says so: "sre · v4"
+    changed: NotRequired[str]  # who else has changed its values or its code: "changed by dba · v7"
 
 
 class BoxTable(TypedDict):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from hexdag_lab.core.base.speedups import in_bulk
-from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.base.wording import counted, listed
 from hexdag_lab.core.dag.tasks import TaskInWords, is_task, task_of
 from hexdag_lab.views.model import wording
 
@@ -17,6 +17,7 @@ from .tables import find_table
 MIN_STACK = 3  #: nodes
 MIN_TASK_STACK = 9  #: tasks of one agent; fewer are too unlike to hide their titles
 MAX_UNLIKE = 100  #: chips of one wave; nobody reads more, so they are a stack too
+MAX_EDITORS = 2  #: that a node names, the latest first
 NOT_CHANGED = (ChangeMark.NONE, ChangeMark.ADDED, ChangeMark.WOULD_ADD)
 
 
@@ -116,7 +117,8 @@ def _box(origin: Origin, members: list[int], nodes: Sequence[DrawnNode], ups: Ma
         box["table"] = table
     if origin.head is not None and _has_frame(members, nodes):
         in_table = set(nodes_in(box))
-        box["head"] = origin.head
+        changed = _changed_by(in_table, nodes)
+        box["head"] = {**origin.head, "changed": changed} if changed else origin.head
         box["chips"] = _chips([number for number in members if number not in in_table], nodes)
     return box
 
@@ -140,7 +142,21 @@ def _chips(members: Iterable[int], nodes: Sequence[DrawnNode]) -> list[Chip]:
             chips.append(Chip(nodes=sorted(numbers), label=counted(len(numbers), "step")))
         else:
             chips += [Chip(nodes=[number]) for number in numbers]
+    for chip in chips:
+        if changed := _changed_by(chip["nodes"], nodes):
+            chip["changed"] = changed
     return sorted(chips, key=lambda chip: chip["nodes"][0])
+
+
+def _changed_by(members: Collection[int], nodes: Sequence[DrawnNode]) -> str:
+    """Return "changed by dba · v7", with a count if there are several nodes. A marked change has another author."""
+    changed = [node for number in members if (node := nodes[number]).source.changes and node.mark in NOT_CHANGED]
+    if not changed:
+        return ""
+    changes = sorted((change for node in changed for change in node.source.changes), reverse=True)
+    editors = listed(list(dict.fromkeys(editor for _, editor in changes)), most=MAX_EDITORS)
+    count = f"{len(changed):,} " if len(members) > 1 else ""
+    return f"{count}changed by {editors} · v{changes[0][0]}"
 
 
 def _byline(origins: Sequence[Origin]) -> str:

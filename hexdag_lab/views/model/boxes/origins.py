@@ -9,8 +9,8 @@ from statistics import fmean
 from typing import NamedTuple
 
 from hexdag_lab.core.base.speedups import last_answer
-from hexdag_lab.core.base.wording import natural
-from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.base.wording import listed, natural
+from hexdag_lab.core.dag.dag import Dag, Entry
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.tasks import taker_of
 from hexdag_lab.core.machine.explain.title import first_sentence, title_of
@@ -41,6 +41,7 @@ class NodeOrigin(NamedTuple):
 
     origin: Origin
     rank: int
+    changes: tuple[tuple[int, str], ...] = ()  #: version and author of each later change, if others have made any
 
 
 def sources_in(state: RunState, version: int) -> dict[str, NodeOrigin]:
@@ -51,13 +52,39 @@ def sources_in(state: RunState, version: int) -> dict[str, NodeOrigin]:
     for before, after in zip(state.versions[: version - 1], state.versions[1:version], strict=True):
         if after.proposal:
             order = number_of(state, after.proposal)
-        added = [name for name, entry, old in after.dag.entries.diff(before.dag.entries) if entry and not old]
-        if added:
+        entries = list(after.dag.entries.diff(before.dag.entries))
+        if added := [name for name, entry, old in entries if entry and not old]:
             sources |= sources_of(after.dag, added, _version_origin(state, after, order))
+        for name, entry, old in entries:
+            if entry and old and _does_otherwise(entry, old):
+                sources[name] = _with_change(state, sources[name], after)
     for name, nodes in state.versions[version - 1].subgraphs.items():
         origin = _subgraph_origin(name, sources[nodes[0]].origin)
-        sources |= {node: NodeOrigin(origin, sources[node].rank) for node in nodes}
+        sources |= {node: sources[node]._replace(origin=origin) for node in nodes}
     return sources
+
+
+def _does_otherwise(entry: Entry, old: Entry) -> bool:
+    """Whether a node has other values or other code. A further input shows as a line, and has its own author."""
+    return entry.spec.data != old.spec.data or entry.spec.code.digest != old.spec.code.digest
+
+
+def _with_change(state: RunState, source: NodeOrigin, version: Version) -> NodeOrigin:
+    author = source.origin.head["by"] if source.origin.head else state.versions[0].by
+    proposal = state.proposals.get(version.proposal or "")
+    editor = version.by if proposal is None else _authors(state, proposal)
+    if editor == author and not source.changes:
+        return source
+    return source._replace(changes=(*source.changes, (version.number, editor)))
+
+
+def _authors(state: RunState, proposal: Proposal) -> str:
+    """Return its proposer. A person's edit is also the work of whoever made the original: "planner and dana"."""
+    names = [proposal.proposer]
+    while proposal.edits in state.proposals:
+        proposal = state.proposals[proposal.edits]
+        names.insert(0, proposal.proposer)
+    return listed(list(dict.fromkeys(names)))
 
 
 @last_answer
@@ -95,7 +122,7 @@ def proposal_origin(state: RunState, proposal: Proposal) -> Origin:
     """Return the origin of the nodes that a proposal would add."""
     title = _title(state, proposal)
     letter = letter_of(state, proposal.id)
-    head = BoxHead(title=title, by=proposal.proposer, version=0, letter=letter, proposal=proposal.id)
+    head = BoxHead(title=title, by=_authors(state, proposal), version=0, letter=letter, proposal=proposal.id)
     return Origin(proposal.id, number_of(state, proposal.id), head)
 
 
@@ -104,7 +131,7 @@ def _version_origin(state: RunState, version: Version, order: int) -> Origin:
     if proposal is None:
         head = BoxHead(title=_start_of(version.reason), by=version.by, version=version.number)
         return Origin(f"v{version.number}", order, head)
-    head = BoxHead(title=_title(state, proposal), by=proposal.proposer, version=version.number)
+    head = BoxHead(title=_title(state, proposal), by=_authors(state, proposal), version=version.number)
     return Origin(proposal.id, order, head, is_quiet=version.from_cells)
 
 

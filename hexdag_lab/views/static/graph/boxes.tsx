@@ -29,7 +29,7 @@ export type Stage = {
 type Props = { stage: Stage; placed: Placed };
 
 const classes = (...names: (string | false | undefined)[]) => names.filter(Boolean).join(" ");
-const bylineOf = ({ by, version }: BoxHead) => [by, version > 1 && `v${version}`].filter(Boolean).join(" · ");
+const bylineOf = ({ by, version, changed }: BoxHead) => [by, version > 1 && `v${version}`, changed].filter(Boolean).join(" · ");
 
 /** Lets the stage draw this component again by itself. */
 export function usePainter(stage: Stage, part: Box | "waves"): void {
@@ -119,7 +119,7 @@ type Style = Record<string, number> | undefined;
 
 function NodeChip({ stage, node, chip, style }: { stage: Stage; node: number; chip: Chip; style: Style }) {
   const { scene } = stage;
-  const { facts, about } = linesOf(scene, node, chip);
+  const { facts, about, changed } = linesOf(scene, node, chip);
   const items = scene.progress.get(node);
   return (
     <button {...nodeButton(stage, node, "box-chip")} style={style}>
@@ -133,6 +133,7 @@ function NodeChip({ stage, node, chip, style }: { stage: Stage; node: number; ch
       </span>
       {facts && <small class="box-facts">{facts}</small>}
       {about && <small>{about}</small>}
+      {changed && <small>{changed}</small>}
       {items && items.done < items.total && <u style={{ width: `${(100 * items.done) / items.total}%` }} />}
     </button>
   );
@@ -168,6 +169,7 @@ function Stack({ stage, tile: { chip, hidden }, style }: { stage: Stage; tile: T
         {counts.length > 1 ? counts.map(([shape, nodes]) => [<Sign shape={shape} />, count(nodes)]) : names}
       </small>
       {chip.byline && <small>{chip.byline}</small>}
+      {chip.changed && <small>{chip.changed}</small>}
     </button>
   );
 }

@@ -14,6 +14,7 @@ const CHIP_SPACING = 4;
 const SIGN_WIDTH = 33; // with a chip's padding
 const MAX_NAME_WIDTH = 230; // a longer name takes more lines
 const MAX_NOTE_WIDTH = 170;
+const MIN_NOTE_WIDTH = 110; // that a long byline leaves to the parameters
 const MAX_TITLE_WIDTH = 300;
 const MAX_FAILED = 3; // nodes that a closed stack names
 const MAX_FOUND = 20; // nodes that a closed stack shows for a search
@@ -52,23 +53,25 @@ export function textWidth(text: string, font = "500 12px"): number {
 }
 
 const smallWidth = (text: string) => textWidth(text, "11px");
+const changedWidth = ({ changed }: { changed?: string }) => (changed ? smallWidth(` · ${changed}`) : 0);
 export const largest = (values: Iterable<number>) => [...values].reduce((a, b) => Math.max(a, b), 0);
 export const total = (values: number[]) => values.reduce((a, b) => a + b, 0);
 export const stackKey = (scene: Scene, chip: Chip) => `stack ${scene.name(chip.nodes[0] ?? 0)}`;
 
-/** Returns the lines below a node's name: what is happening to it, and what it is. */
-export function linesOf(scene: Scene, node: number, chip: Chip): { facts: string; about: string } {
+/** Returns the lines below a node's name: what is happening to it, what it is, and who has changed it. */
+export function linesOf(scene: Scene, node: number, chip: Chip): Record<"facts" | "about" | "changed", string> {
   const mark = scene.mark(node).word;
   const byline = chip.nodes.length === 1 && chip.byline;
   const about = [mark !== "proposed" && mark, byline, scene.picture.notes[node]];
-  return { facts: scene.facts(node).join(" · "), about: about.filter(Boolean).join(" · ") };
+  const changed = chip.nodes.length === 1 ? (chip.changed ?? "") : "";
+  return { facts: scene.facts(node).join(" · "), about: about.filter(Boolean).join(" · "), changed };
 }
 
 /** Returns the width that the head of a box needs, so that its title and its author can be read. */
 export function headWidth({ head }: Box, isFolded: boolean): number {
   if (!head) return 0;
   const title = Math.min(textWidth(head.title, "600 12px"), MAX_TITLE_WIDTH) + 44;
-  const byline = Math.min(smallWidth(`${head.by} · v${head.version}`), MAX_NOTE_WIDTH);
+  const byline = Math.min(smallWidth(`${head.by} · v${head.version}`), MAX_NOTE_WIDTH) + changedWidth(head);
   return isFolded ? Math.max(title + 70, byline + 44) : title + byline + 8;
 }
 
@@ -105,16 +108,17 @@ export const heightOf = (table: ShownTable) =>
 function nodeSize(scene: Scene, node: number, chip: Chip): [number, number] {
   const name = textWidth(scene.title(node));
   const extras = [scene.labels.get(node), scene.letters.get(node)].map((text) => (text ? textWidth(text) + 12 : 0));
-  const { facts, about } = linesOf(scene, node, chip);
+  const { facts, about, changed } = linesOf(scene, node, chip);
   // Counts change all the time, so their room grows in steps.
   const factsWidth = Math.ceil(smallWidth(facts) / 24) * 24;
   const width = Math.max(
     Math.min(name, MAX_NAME_WIDTH) + total(extras),
     facts ? Math.min(factsWidth, 2 * MAX_NAME_WIDTH) : 0,
-    Math.min(smallWidth(about), MAX_NOTE_WIDTH),
+    Math.min(smallWidth(about), Math.max(MAX_NOTE_WIDTH, smallWidth(chip.byline ?? "") + MIN_NOTE_WIDTH)),
+    changed ? smallWidth(changed) : 0,
   );
   const nameLines = name > MAX_NAME_WIDTH ? linesFor(wordsOf(scene.title(node))) : 1;
-  const moreLines = nameLines - 1 + [facts, about].filter(Boolean).length;
+  const moreLines = nameLines - 1 + [facts, about, changed].filter(Boolean).length;
   return [width + SIGN_WIDTH, CHIP_HEIGHT + moreLines * LINE_HEIGHT];
 }
 
@@ -136,8 +140,9 @@ function linesFor(words: string[]): number {
 
 function stackSize(chip: Chip): [number, number] {
   const label = Math.min(textWidth(chip.label ?? ""), 2 * MAX_NAME_WIDTH);
-  const width = Math.max(label + 22, 116, smallWidth(chip.byline ?? ""));
-  return [width + SIGN_WIDTH, CHIP_HEIGHT + (chip.byline ? 2 : 1) * LINE_HEIGHT];
+  const authors = [chip.byline ?? "", chip.changed ?? ""].filter(Boolean);
+  const width = Math.max(label + 22, 116, ...authors.map(smallWidth));
+  return [width + SIGN_WIDTH, CHIP_HEIGHT + (1 + authors.length) * LINE_HEIGHT];
 }
 
 function shownInStack(scene: Scene, chip: Chip, { rows, selected, found }: Wishes): number[] {
