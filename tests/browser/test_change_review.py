@@ -90,9 +90,11 @@ def test_a_voter_leaves_a_step_out_and_edits_a_value(served, run, pages: Pages) 
     original = run.propose(plan(run, ["cart", "stock", "mail"]), by="sre")
     page = review_of(original, served, pages)
     page.get_by_role("checkbox", name="mail_check").uncheck()
+    expect(page.locator("[data-node][aria-label$='left out']")).to_have_attribute("data-node", "mail_check")
+    expect(page.get_by_text("your edit keeps 5 of 6 steps")).to_be_visible()
     page.get_by_label("cart_logs: service").fill("'basket'")
     page.get_by_role("button", name="Propose this edit").click()
-    expect(page.get_by_text("suspended until its edit").or_(page.get_by_text("Superseded")).first).to_be_visible()
+    expect(page.get_by_role("heading", name="(edited)")).to_be_visible()
     edit = [*run.proposals.values()][-1].changeset
     assert edit.new_specs["cart_logs"].params == {"service": "basket"}
     assert set(original.changeset.added) - set(edit.added) == {"mail_check"}
@@ -104,8 +106,13 @@ def test_an_edit_that_waits_for_a_vote_is_not_offered_again(served, pages: Pages
     page = review_of(original, served, pages)
     page.get_by_role("checkbox", name="mail_check").uncheck()
     page.get_by_role("button", name="Propose this edit").click()
-    expect(page.get_by_role("button", name="Edit proposed")).to_be_disabled()
+    footer = page.locator(".review > footer")
+    expect(footer).to_contain_text("An edit of A: it leaves out mail_check")
+    expect(page.get_by_role("button", name="Propose this edit")).to_have_count(0)
+    page = review_of(original, served, pages)
     expect(page.locator(".review > footer")).to_contain_text("Suspended until its edit B is decided")
+    page.get_by_text("Open your edit").click()
+    expect(page.get_by_role("heading", name="(edited)")).to_be_visible()
     [*run.proposals.values()][-1].withdraw()
 
 

@@ -280,6 +280,36 @@ def test_a_cell_has_its_buttons_in_sight_and_opens_the_review_of_new_code_in_pla
     assert pages.errors == []
 
 
+@contextmanager
+def small_run_with_plans():
+    """Two nodes, and four proposals of five branches each."""
+    with hx.Lab(pool="inline", store="memory://", owner="dana", catalog=hx.Catalog(pull_logs)) as lab:
+        lab.add_agent(hx.Agent("dba", role="executor"))
+        run = lab.start(hx.Dag.of(alert, root_cause), policy=hx.OwnerDecides())
+        run.wait(60)
+        for site in ("east", "west", "north", "south"):
+            change = hx.Changeset.on(run.dag)
+            for n in range(5):
+                change = change.add_node(hx.NodeSpec(f"{site}_{n}", pull_logs, params={"service": f"{site}-{n}"}))
+                change = change.add_node(hx.NodeSpec(f"{site}_sum_{n}", root_cause).after(f"{site}_{n}"))
+            run.propose(change, by="dba", title=f"Look {site}")
+        with closing(Serving(lab, {"t": "dana"})) as serving:
+            yield f"{serving.address}?token=t&page=Run"
+
+
+def test_proposals_on_a_small_graph_get_the_window_and_a_wave_names_what_is_scrolled_away(pages) -> None:
+    with small_run_with_plans() as address:
+        page = pages.open(address, viewport={"width": 1600, "height": 1100})
+        node_of(page, "south_4").wait_for(timeout=90_000)
+        click(page, "Fill the window")
+        expect(node_of(page, "south_4")).to_be_in_viewport(ratio=1)
+        expect(page.get_by_text("↑")).to_have_count(0)
+        page.set_viewport_size(LAPTOP["viewport"])
+        node_of(page, "south_4").click()
+        expect(page.get_by_text("↑ alert, root_cause")).to_be_in_viewport()
+    assert pages.errors == []
+
+
 def test_a_decided_card_gives_its_place_to_an_open_one_that_is_out_of_sight(pages) -> None:
     with incident() as (run, address):
         first, *_, last = (look_at(run, service) for service in ("cache", "cart", "mail", "stock"))

@@ -7,6 +7,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.views.model.boxes.pictures import run_picture
 from hexdag_lab.views.model.decision import decision
+from hexdag_lab.views.model.review import review_data
 from tests.runtime.kit import open_gate, pass_gate
 
 from .plans import add_members, new_lab, plan, root_cause, start
@@ -62,3 +63,19 @@ def test_an_edited_plan_is_the_work_of_its_proposer_and_its_editor(lab):
     original = run.propose(plan(run, ["cart", "mail"]), by="sre")
     edit(lab, run, original, "mail_check")
     assert [box["head"]["by"] for box in run_picture(run.state)["boxes"] if "head" in box] == ["sre and dana"]
+
+
+def test_the_review_of_an_edited_plan_leads_to_the_edit(lab):
+    run = start(lab)
+    original = run.propose(plan(run, ["cart", "mail"]), by="sre")
+    edit(lab, run, original, "mail_check")
+    review = review_data(run.state, run.state.proposals[original.id], time.time(), "dana")
+    assert review["next"] == run.state.versions[-1].proposal
+    assert [ballot["voter"] for ballot in review["card"]["ballots"] if ballot.get("is_edit")] == ["dana"]
+
+
+def test_an_edit_keeps_the_steps_of_a_long_plan_that_have_no_box_to_untick(lab):
+    run = start(lab)
+    original = run.propose(plan(run, ["cart", "mail", *(f"pod_{n}" for n in range(30))]), by="sre")
+    edit(lab, run, original, "mail_check")
+    assert set(original.changeset.added) - set(run.dag) == {"mail_check"}

@@ -56,7 +56,7 @@ def test_a_parameter_takes_the_result_of_a_node_or_its_name_as_a_text(shown, typ
         ({"operation": "restart"}, "restart"),
         ({"operation": "pull_logs", "after": ["alarm"]}, "the run has no node 'alarm'"),
         ({"operation": "pull_logs", "after": ["root_cause"], "before": ["alert"]}, "cycle"),
-        ({"operation": "pull_logs", "params": {"service": "alert "}}, "service: alert is a node; type from alert"),
+        ({"operation": "pull_logs", "params": {"service": "alert "}}, "For its result, type: from alert"),
         ({"operation": "diagnose"}, "nothing fills its parameter 'logs'"),
     ],
 )

@@ -38,7 +38,7 @@ from hexdag_lab.core.machine.model_calls.expected import calls_text, expected_ca
 from hexdag_lab.core.machine.queues.watches import worse_now
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import ENVELOPE, MEANING, Effect, Estimate, Proposal, ProposalState, covered
-from hexdag_lab.core.votes.ballot import Ballot, Choice
+from hexdag_lab.core.votes.ballot import BY_EDIT, Ballot, Choice
 from hexdag_lab.core.votes.policies.people import deadline_of, opinion_of, why_person
 from hexdag_lab.core.votes.policies.weights import ORCHESTRATORS, voting_weight, with_owners_no
 from hexdag_lab.core.votes.policy import Opinion, Policy, Verdict, progress_of
@@ -309,7 +309,7 @@ def ballot_data(ballot: Ballot, proposal: Proposal, policy: Policy) -> BallotDat
     reason = ballot.reason
     if ballot.choice is Choice.ABSENT:  # the card already says "did not answer"
         reason = reason.removeprefix("NoAnswer: ")
-    return {
+    data: BallotData = {
         "voter": wording.clean(ballot.voter, 40),
         "person": seat.human,
         "choice": ballot.choice.value,
@@ -317,6 +317,7 @@ def ballot_data(ballot: Ballot, proposal: Proposal, policy: Policy) -> BallotDat
         "reason": wording.clean(reason, LONGEST_REASON),
         "limits": ", ".join(limits),
     }
+    return {**data, "is_edit": True} if ballot.via == BY_EDIT else data
 
 
 def advice_data(proposal: Proposal) -> list[BallotData]:

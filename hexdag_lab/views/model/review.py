@@ -37,7 +37,6 @@ def review_data(
         card = decision(state, proposal, now, viewer, with_texts=True)
     else:
         card = expired(state, renewal, viewer)
-    later = (other.id for other in state.proposals.values() if proposal.id in (other.in_reply_to, other.renews))
     lines = whole_diff(state, proposal)
     markdown = pull_request(state, proposal, lines, card["unseen"], viewer, tried)
     shown_rivals = _rivals(state, proposal, now, viewer)
@@ -52,7 +51,7 @@ def review_data(
         "thread": _thread(state, proposal, viewer),
         "rivals": shown_rivals,
         "picture": proposal_picture(state, proposal, [state.proposals[rival["card"]["id"]] for rival in shown_rivals]),
-        "next": next(later, "") if proposal.terminal else "",
+        "next": _next(state, proposal, viewer),
         "markdown": (markdown.head, markdown.tail) if lines == card["source"] else (markdown.around(lines), ""),
         "may_request_review": viewer == state.owner and not proposal.terminal,
         "colleague": "" if viewer == state.owner else wording.clean(viewer, 40),
@@ -75,6 +74,17 @@ def no_review(why: str) -> ReviewData:
         "may_request_review": False,
         "colleague": "",
     }
+
+
+def _next(state: RunState, proposal: Proposal, viewer: str) -> str:
+    """Return the proposal that has taken this one's place, or the viewer's own edit that suspends it."""
+    if not proposal.terminal:
+        edits = (id_ for id_ in reversed(proposal.edited_by) if id_ in state.open)
+        return next((id_ for id_ in edits if state.proposals[id_].by == viewer), "")
+    if proposal.other in proposal.edited_by:
+        return proposal.other
+    later = (other.id for other in state.proposals.values() if proposal.id in (other.in_reply_to, other.renews))
+    return next(later, "")
 
 
 def _rivals(state: RunState, proposal: Proposal, now: float, viewer: str) -> list[RivalData]:

@@ -241,6 +241,7 @@ class BallotData(TypedDict):
     trust: float | None
     reason: str
     limits: str
+    is_edit: NotRequired[bool]  # the no that an edit casts on its original
 
 
 class FactData(TypedDict):

@@ -97,8 +97,8 @@ def _sources(dag: Dag, texts: dict[str, str]) -> dict[str, str]:
     for param, typed in texts.items():
         text = typed.strip()
         if text in dag:
-            fix = f'type {FROM}{text} for its result, or "{text}" with the quotes for that text'
-            raise DagError(f"{param}: {text} is a node; {fix}")
+            fix = f'For its result, type: {FROM}{text}. For the text, use quotes: "{text}"'
+            raise DagError(f"{param}: {text} is a node. {fix}")
         if (source := text.removeprefix(FROM).strip()) in dag:
             sources[param] = source
     return sources

@@ -31,6 +31,7 @@ from hexdag_lab.lab.queue import Queue
 from hexdag_lab.lab.run_index import GOING_ON
 from hexdag_lab.views.model import messages, tally
 from hexdag_lab.views.model.case_rating import edited_expect, kept_note
+from hexdag_lab.views.model.decision import MOST_ROWS
 from hexdag_lab.views.model.drafts import SETTLED, offered
 from hexdag_lab.views.model.questions import typed_result
 from hexdag_lab.views.model.tool_calls import has_objected, is_unreadable
@@ -319,7 +320,8 @@ def _edit(user: UserSession, m: messages.DoEdit) -> str:
 
     def propose_edit(by: str) -> None:
         original = run.proposal(id_)
-        original.propose_edit(edited(original.changeset, run.view.dag, kept, values), by, reason)
+        unlisted = [part.node for part in parts(original.changeset)[MOST_ROWS:]]  # they have no box to untick
+        original.propose_edit(edited(original.changeset, run.view.dag, [*kept, *unlisted], values), by, reason)
 
     return user.act("propose a change", propose_edit)
 

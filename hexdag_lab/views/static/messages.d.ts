@@ -673,6 +673,7 @@ export interface Chip {
   nodes: number[];
   label?: string;
   byline?: string;
+  changed?: string;
 }
 /**
  * Branches that differ in one parameter. Its values are the rows, and the operations are the columns.
@@ -693,6 +694,7 @@ export interface BoxHead {
   version: number;
   letter?: string;
   proposal?: string;
+  changed?: string;
 }
 /**
  * The run that a graph shows.
@@ -1846,6 +1848,7 @@ export interface BallotData {
   trust: number | null;
   reason: string;
   limits: string;
+  is_edit?: boolean;
 }
 /**
  * Shares of the weight, 0 to 1: for, against, and needed.

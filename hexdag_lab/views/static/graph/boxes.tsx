@@ -22,6 +22,7 @@ export type Stage = {
   painters: Map<Box | "waves", () => void>;
   /** Places all boxes anew. */
   again: () => void;
+  isLeftOut: (node: number) => boolean;
   select: (node: number) => void;
   toggle: (placed: Placed) => void;
   showRows: (key: string, rows: number, stack?: Chip) => void;
@@ -100,15 +101,15 @@ function Head({ stage: { scene, toggle }, placed, head }: Props & { head: BoxHea
 }
 
 /** The attributes that make an element the button of a node. */
-function nodeButton({ scene, wishes, select }: Stage, node: number, kind: string) {
+function nodeButton({ scene, wishes, select, isLeftOut }: Stage, node: number, kind: string) {
   const isDimmed = wishes.found && !wishes.found.has(node);
   const look = scene.isHeld(node) ? "held" : scene.shape(node);
   return {
     type: "button" as const,
     tabIndex: -1,
-    class: classes(kind, `as-${look}`, scene.mark(node).look, isDimmed && "is-dimmed"),
+    class: classes(kind, `as-${look}`, scene.mark(node).look, isDimmed && "is-dimmed", isLeftOut(node) && "is-left-out"),
     "data-node": scene.name(node),
-    "aria-label": scene.words(node),
+    "aria-label": scene.words(node) + (isLeftOut(node) ? ", left out" : ""),
     "aria-pressed": node === wishes.selected,
     title: [scene.words(node), scene.picture.notes[node]].filter(Boolean).join("\n"),
     onClick: () => select(node),
@@ -147,7 +148,8 @@ function Stack({ stage, tile: { chip, hidden }, style }: { stage: Stage; tile: T
   const words = counts.map(([shape, nodes]) => `${count(nodes)} ${shape === "plain" ? "nodes" : shape}`).join(", ");
   const mark = scene.mark(chip.nodes[0] ?? 0);
   const letters = scene.letters.get(chip.nodes[0] ?? 0);
-  const names = chip.nodes.slice(0, MAX_PARTS).map(scene.title).join(", ");
+  const leftOut = chip.nodes.filter(stage.isLeftOut).length;
+  const names = leftOut ? `${leftOut} left out` : chip.nodes.slice(0, MAX_PARTS).map(scene.title).join(", ");
   return (
     <button
       type="button"

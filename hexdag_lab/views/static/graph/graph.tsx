@@ -26,6 +26,8 @@ export type GraphProps = {
   proposal?: string;
   /** Whether it is only as tall as it needs to be. Otherwise it fills its parent. */
   fits?: boolean;
+  /** The steps of a proposal that a voter has unticked. */
+  leftOut?: { proposal: string; names: string[] };
   /** The text of the search; undefined while that is closed. */
   query: string | undefined;
   onQuery: (text: string | undefined) => void;
@@ -35,11 +37,11 @@ export type GraphProps = {
 };
 
 /** The picture of a change, which does not follow a run. */
-export function ChangeGraph({ picture }: { picture: Picture }) {
+export function ChangeGraph({ picture, leftOut }: { picture: Picture } & Pick<GraphProps, "leftOut">) {
   const scene = useMemo(() => new Scene(picture), [picture]);
   const [node, setNode] = useState("");
   const [query, setQuery] = useState<string>();
-  return <GraphView scene={scene} node={node} onNode={setNode} query={query} onQuery={setQuery} fits />;
+  return <GraphView {...{ scene, node, query, leftOut }} onNode={setNode} onQuery={setQuery} fits />;
 }
 
 export function GraphView(props: GraphProps) {
@@ -104,7 +106,7 @@ function useTabStop(view: RefObject<HTMLElement>) {
 
 /** Returns the placed boxes and what a click on them does; undefined while the graph is out of sight. */
 function useStage(props: GraphProps, width: number, height: number): Stage | undefined {
-  const { scene, node = "", proposal = "", query = "" } = props;
+  const { scene, node = "", proposal = "", query = "", leftOut } = props;
   const latest = useRef(props);
   latest.current = props;
   const [isOpen, setOpen] = useState<Wishes["isOpen"]>(new Map());
@@ -136,8 +138,12 @@ function useStage(props: GraphProps, width: number, height: number): Stage | und
     const isList = width < LIST_BELOW;
     const sheet = layOut(scene, wishes, { width, height }, isList);
     const again = () => setLayouts((count) => count + 1);
-    return { scene, sheet, wishes, isList, proposal, painters: new Map(), select, toggle, showRows, again };
-  }, [scene, width, height, isOpen, rows, selected, query, proposal, layouts]);
+    const isLeftOut = (number: number) => {
+      const owner = scene.boxOf[number]?.head?.proposal ?? leftOut?.proposal; // a rival may add the same name
+      return owner === leftOut?.proposal && Boolean(leftOut?.names.includes(scene.name(number)));
+    };
+    return { scene, sheet, wishes, isList, proposal, painters: new Map(), select, toggle, showRows, again, isLeftOut };
+  }, [scene, width, height, isOpen, rows, selected, query, proposal, layouts, leftOut?.names]);
 }
 
 function Drawing({ stage, view }: { stage: Stage; view: RefObject<HTMLElement> }) {
@@ -146,7 +152,7 @@ function Drawing({ stage, view }: { stage: Stage; view: RefObject<HTMLElement> }
   if (isList) return <WaveList stage={stage} />;
   return (
     <div class="box-sheet" style={{ width: sheet.width, height: sheet.height }}>
-      <Bands stage={stage} />
+      <Bands stage={stage} view={view} />
       <OuterLines scene={scene} sheet={sheet} />
       {[...sheet.boxes.values()].map((placed) => (
         <BoxView key={placed.box.key} stage={stage} placed={placed} />

@@ -8,7 +8,7 @@ import type { Shape } from "./states.tsx";
 export const GAP = 22; // between two waves
 export const SPACING = 8; // between two boxes
 export const MARGIN = 10;
-const TOP = 28; // below the names of the waves
+export const TOP = 28; // below the names of the waves
 const FOLDED_HEIGHT = 42;
 const MIN_COLUMN = 4;
 const NEVER_FOLDED: Shape[] = ["failed", "suspended", "running", "proposed", "added", "changed", "removed"];

@@ -1,9 +1,12 @@
 // The waves behind the boxes, and the same boxes as a list by wave.
 
+import type { RefObject } from "preact";
+import { useEffect, useState } from "preact/hooks";
 import { BoxView, type Stage, usePainter } from "./boxes.tsx";
-import { GAP } from "./layout.ts";
+import { GAP, TOP } from "./layout.ts";
 
 const MIN_BAND = 80; // pixels; a narrower wave shares its heading with the next
+const MIN_SEEN = 20; // pixels; less of a box and its spacing shows no text
 
 type Band = { columns: number[]; first: number; last: number };
 
@@ -12,8 +15,32 @@ function nameOf({ columns, first, last }: Band): string {
   return first === last ? `Wave ${first}` : `Waves ${first}–${last}`;
 }
 
-export function Bands({ stage }: { stage: Stage }) {
+/** Returns the names of a band's boxes if all are scrolled out of sight, because it would look empty. */
+function namesAbove({ scene, sheet }: Stage, { columns }: Band, scrollTop: number): string {
+  if (!scrollTop || columns.some((column) => (sheet.floors[column] ?? 0) > scrollTop + TOP + MIN_SEEN)) return "";
+  const boxes = [...sheet.boxes.values()].filter(({ first, last }) => columns.some((k) => first <= k && k <= last));
+  const names = boxes.map(({ box: { head, table, chips } }) => {
+    const [chip] = chips;
+    return head?.title ?? table?.columns.join(", ") ?? chip?.label ?? scene.title(chip?.nodes[0] ?? 0);
+  });
+  return names.join(", ");
+}
+
+function useScrollTop(view: RefObject<HTMLElement>): number {
+  const [scrollTop, setScrollTop] = useState(0);
+  useEffect(() => {
+    const element = view.current;
+    const read = () => setScrollTop(element?.scrollTop ?? 0);
+    read();
+    element?.addEventListener("scroll", read, { passive: true });
+    return () => element?.removeEventListener("scroll", read);
+  }, []);
+  return scrollTop;
+}
+
+export function Bands({ stage, view }: { stage: Stage; view: RefObject<HTMLElement> }) {
   const { scene, sheet } = stage;
+  const scrollTop = useScrollTop(view);
   usePainter(stage, "waves");
   const edge = (column: number) => Math.max(0, (sheet.lefts[column] ?? 0) - GAP / 2);
   const widthOf = ({ columns }: Band) => edge((columns.at(-1) ?? 0) + 1) - edge(columns[0] ?? 0);
@@ -31,9 +58,13 @@ export function Bands({ stage }: { stage: Stage }) {
       {bands.map((band) => {
         const isRunning = band.columns.some((column) => scene.has(column, "running"));
         const look = [!band.last && "is-new", isRunning && "is-running"].filter(Boolean).join(" ");
+        const above = namesAbove(stage, band, scrollTop);
         return (
           <div class={`box-wave ${look}`} style={{ left: edge(band.columns[0] ?? 0), width: widthOf(band) }}>
-            <span>{nameOf(band)}</span>
+            <span>
+{nameOf(band)}
+{above && <small title={above}>↑ {above}</small>}
+</span>
           </div>
         );
       })}

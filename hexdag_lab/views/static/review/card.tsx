@@ -11,7 +11,7 @@ import { useButtonsInSight } from "./buttons_in_sight.ts";
 import { Tested } from "./case_test.tsx";
 import { Barred, Link } from "./controls.tsx";
 import { Answer, Approve, Buttons, type Deciding, isDecided, Limit, mayProposeAgain, mayVote } from "./deciding.tsx";
-import { ProposeAgain, Reject, useDeciding, Withdraw } from "./deciding.tsx";
+import { ProposeAgain, Reject, summaryOf, useDeciding, Withdraw } from "./deciding.tsx";
 import { Terms } from "./evidence.tsx";
 import { Action, Advice, Change, Checks, Facts, Letter, Lost, Notes } from "./facts.tsx";
 import { Objective, outcomeOf, Scores, Since, Vote, Votes, Waits } from "./facts.tsx";
@@ -67,7 +67,7 @@ function Whole({ card, acts, deciding, open }: FormProps) {
       <h3>{card.heading}</h3>
       <p class="dim about">
         <Letter card={card} /> {card.by} · {ago(card.at)}
-        {card.summary && ` · ${card.summary}`}
+        {card.summary && ` · ${summaryOf(card, deciding)}`}
         {countdown(card) && [" · ", <b class="warn">{countdown(card)}</b>]}
         {card.renewable && " · expired"}
         {open && [" · ", <Link act={open}>Review</Link>]}

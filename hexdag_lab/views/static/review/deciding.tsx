@@ -28,6 +28,12 @@ export const mayVote = (card: CardData) => mayAct(card) && (!card.is_own || card
 export const mayProposeAgain = (card: CardData) =>
   mayAct(card) && ["REJECTED", "EXPIRED", "WITHDRAWN"].includes(card.state);
 
+/** The card's line of facts is that of the whole proposal, so it gives way when steps are left out. */
+export function summaryOf({ summary, added }: CardData, { left }: Deciding): string {
+  const steps = (added?.rows.length ?? 0) + (added?.more ?? 0);
+  return added && left.length ? `your edit keeps ${steps - left.length} of ${steps} steps` : summary;
+}
+
 /** What the user has typed into a card, and the answer to the last action. It outlasts a change of the card's form. */
 export function useDeciding(card: CardData, acts: Acts) {
   useClock(Boolean(card.live) && (card.deadline !== null || Boolean(card.lost?.since.length)));

@@ -27,6 +27,7 @@ const CHOICES: Record<string, [words: string, tone: string]> = {
   approve: ["✓ approves", "ok"],
   reject: ["✕ rejects", "bad"],
   request_changes: ["asks for changes", "warn"],
+  edit: ["has edited it", "dim"],
   abstain: ["abstains", "dim"],
   absent: ["did not answer", "dim"],
   reviewing: ["is reviewing …", "dim"],
@@ -195,7 +196,7 @@ export const Advice = ({ card: { advice = [] } }: Props) =>
 
 export function Vote({ of, isWeighed }: { of: BallotData; isWeighed: boolean }) {
   const { voter, person, choice, trust, reason, limits } = of;
-  const [words, tone] = CHOICES[choice] ?? [choice, "dim"];
+  const [words, tone] = CHOICES[of.is_edit ? "edit" : choice] ?? [choice, "dim"];
   const Icon = person ? User : Bot;
   const weight = trust === null ? !person && "advice" : `trust ${trust.toFixed(2)}`;
   return (

@@ -9,7 +9,7 @@ import { Alerts } from "./alerts.tsx";
 import { Tested } from "./case_test.tsx";
 import { Choices } from "./choices.tsx";
 import { Badge, Doubts, Figure, Link, Said } from "./controls.tsx";
-import { Buttons, isDecided, Limit, mayProposeAgain, ProposeAgain, useDeciding } from "./deciding.tsx";
+import { Buttons, isDecided, Limit, mayProposeAgain, ProposeAgain, summaryOf, useDeciding } from "./deciding.tsx";
 import { Terms } from "./evidence.tsx";
 import { Action, Advice, Change, Checks, Facts, Letter, Notes, Objective } from "./facts.tsx";
 import { outcomeOf, Relations, Scores, Since, Votes, Waits } from "./facts.tsx";
@@ -52,8 +52,9 @@ export function Review({ data, acts, go, pages }: Props) {
 }
 
 function Proposal({ card, data, acts, to }: ProposalProps) {
-  const graph = data.picture && <ChangeGraph picture={data.picture} />;
   const deciding = useDeciding(card, acts);
+  const leftOut = isDecided(card) ? undefined : { proposal: card.id, names: deciding.left };
+  const graph = data.picture && <ChangeGraph picture={data.picture} leftOut={leftOut} />;
   const { alternative } = useContext(Host);
   const end = useRef<HTMLDivElement>(null);
   const hasSeenEnd = useSeen(end, !(card.source?.length || card.steps?.length));
@@ -74,6 +75,11 @@ function Proposal({ card, data, acts, to }: ProposalProps) {
   useEffect(() => {
     if (hasChosen && data.next) review(data.next)?.();
   }, [hasChosen, data.next]);
+  // So does the user's edit, but not one that was made before this page was opened.
+  const earlierEdit = useRef(data.next).current;
+  useEffect(() => {
+    if (deciding.isEditProposed && data.next && data.next !== earlierEdit) review(data.next)?.();
+  }, [deciding.isEditProposed, data.next]);
   return (
     <main class="hx-part review" data-proposal={card.id} tabIndex={-1} ref={page}>
       <div class="reading" tabIndex={0} role="region" aria-label={`Proposal ${card.id}`}>
@@ -95,7 +101,7 @@ function Proposal({ card, data, acts, to }: ProposalProps) {
                 {card.summary && !card.evidence && (
                   <div class="title-row">
                     <h3>This change</h3>
-                    <span class="dim summary">{card.summary}</span>
+                    <span class="dim summary">{summaryOf(card, deciding)}</span>
                   </div>
                 )}
                 {!card.fix && <Objective card={card} />}
@@ -160,6 +166,7 @@ function Proposal({ card, data, acts, to }: ProposalProps) {
                 {hasBarBelow && <Needs card={card} />}
                 <Action card={card.summary ? { ...card, action: card.action || card.heading } : card} />
                 <Relations card={card} />
+                {data.next && !isDecided(card) && <Link act={review(data.next)}>Open your edit</Link>}
               </div>
             </div>
             <p class="outlook dim">

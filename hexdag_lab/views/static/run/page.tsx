@@ -15,7 +15,7 @@ import { Pane } from "./pane.tsx";
 import { controlsOf, WholeDiscussion } from "./sections.tsx";
 import { Team } from "./team.tsx";
 
-const MAX_SMALL = 12; // nodes of a graph that leaves its room to the dock
+const MAX_SMALL = 12; // nodes, with the proposed ones, of a graph that leaves its room to the dock
 const TIME_TABS = ["Timeline", "History"];
 
 export function RunPage({ bench, parts, graph, Frame = "main" }: PageProps) {
@@ -57,7 +57,8 @@ export function RunPage({ bench, parts, graph, Frame = "main" }: PageProps) {
   };
   const tabs = ["Graph", "Discussion", ...me.panes, ...(run.calls > 0 ? ["Calls"] : [])];
   const shown = reviewed ? "Review" : tab;
-  const fits = run.nodes <= MAX_SMALL || hasTable(parts);
+  const proposed = decisions.filter(isOpen).flatMap((card) => card.added?.rows.filter(({ sign }) => sign === "+") ?? []);
+  const fits = run.nodes + proposed.length <= MAX_SMALL || hasTable(parts);
   const form = isAdding && changes && choices && (
     <AddStep key="form" choices={choices} selected={node?.node ?? ""} acts={changes} close={() => setAdding(false)} />
   );
