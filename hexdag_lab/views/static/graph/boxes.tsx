@@ -30,7 +30,8 @@ export type Stage = {
 type Props = { stage: Stage; placed: Placed };
 
 const classes = (...names: (string | false | undefined)[]) => names.filter(Boolean).join(" ");
-const bylineOf = ({ by, version, changed }: BoxHead) => [by, version > 1 && `v${version}`, changed].filter(Boolean).join(" · ");
+const bylineOf = ({ by, version, changed }: BoxHead) =>
+  [by, version > 1 && `v${version}`, changed].filter(Boolean).join(" · ");
 
 /** Lets the stage draw this component again by itself. */
 export function usePainter(stage: Stage, part: Box | "waves"): void {
@@ -107,7 +108,13 @@ function nodeButton({ scene, wishes, select, isLeftOut }: Stage, node: number, k
   return {
     type: "button" as const,
     tabIndex: -1,
-    class: classes(kind, `as-${look}`, scene.mark(node).look, isDimmed && "is-dimmed", isLeftOut(node) && "is-left-out"),
+    class: classes(
+      kind,
+      `as-${look}`,
+      scene.mark(node).look,
+      isDimmed && "is-dimmed",
+      isLeftOut(node) && "is-left-out",
+    ),
     "data-node": scene.name(node),
     "aria-label": scene.words(node) + (isLeftOut(node) ? ", left out" : ""),
     "aria-pressed": node === wishes.selected,

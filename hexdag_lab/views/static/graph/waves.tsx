@@ -62,9 +62,9 @@ export function Bands({ stage, view }: { stage: Stage; view: RefObject<HTMLEleme
         return (
           <div class={`box-wave ${look}`} style={{ left: edge(band.columns[0] ?? 0), width: widthOf(band) }}>
             <span>
-{nameOf(band)}
-{above && <small title={above}>↑ {above}</small>}
-</span>
+              {nameOf(band)}
+              {above && <small title={above}>↑ {above}</small>}
+            </span>
           </div>
         );
       })}

@@ -57,7 +57,9 @@ export function RunPage({ bench, parts, graph, Frame = "main" }: PageProps) {
   };
   const tabs = ["Graph", "Discussion", ...me.panes, ...(run.calls > 0 ? ["Calls"] : [])];
   const shown = reviewed ? "Review" : tab;
-  const proposed = decisions.filter(isOpen).flatMap((card) => card.added?.rows.filter(({ sign }) => sign === "+") ?? []);
+  const proposed = decisions
+    .filter(isOpen)
+    .flatMap((card) => card.added?.rows.filter(({ sign }) => sign === "+") ?? []);
   const fits = run.nodes + proposed.length <= MAX_SMALL || hasTable(parts);
   const form = isAdding && changes && choices && (
     <AddStep key="form" choices={choices} selected={node?.node ?? ""} acts={changes} close={() => setAdding(false)} />
