@@ -516,17 +516,19 @@ class Changeset:
             return edges
         # A node that gets a result or a note must still exist.
         for names, intention in ((self.results, "gives it another result"), (self.notes, "gives it a note")):
-            if missing_nodes := sorted(name for name in names if name not in onto and name not in nodes):
+            missing_nodes = sorted(name for name in names if name not in onto and name not in nodes)
+            if missing_nodes:
                 return Conflict("remove-vs-change", tuple(missing_nodes), intention, "it was removed")
         rebased = replace(self, base=onto.digest, nodes=FrozenDict(nodes), edges=edges, target=None)
         # Each part fits by itself, but the graph as a whole may still be invalid.
         try:
             target = onto.apply(rebased)
         except CycleError as error:
-            return Conflict("cycle", error.path, f"adds {_ends(self)}", "other edges form a cycle with it")
+            return Conflict("cycle", error.path, f"adds {_list_added_edges(self)}", "other edges form a cycle with it")
         except DagError as error:
-            kind = _KINDS.get(type(error), "dangling")
-            return Conflict(kind, tuple(self.nodes) or _names(self), f"wants {self.summary}", str(error))
+            kind = _CONFLICT_KINDS.get(type(error), "dangling")  # dangling: an edge leads to or from a missing node
+            involved_nodes = tuple(self.nodes) or _nodes_of_edges(self)
+            return Conflict(kind, involved_nodes, f"wants {self.summary}", str(error))
         rebased = replace(rebased, target=target)
         object.__setattr__(rebased, "_onto", onto)  # so that `onto.apply` can reuse `target`
         return rebased
@@ -537,12 +539,15 @@ class Changeset:
         for name, change in self.nodes.items():
             entry = onto.entries.get(name)
             current_digest = None if entry is None else entry.spec.digest
-            # This case comes first: a change of only the stored code keeps the digest, and would seem to be done.
+            # Ask first whether the node is untouched. If only its pickled code changes, the digests before and after
+            # are equal, and the change would look as if `onto` had it already.
             if current_digest == change.old:
                 nodes[name] = change
-            elif current_digest != change.after:
+                continue
+            if current_digest != change.after:  # somebody has changed the node in another way
                 return _node_conflict(name, change, entry)
-            elif change.old is None and onto.wires(name) != self._new_wires(name):
+            # `onto` has this change already, so it is dropped. But a node that both have added needs the same edges.
+            if change.old is None and onto.wires(name) != self._new_wires(name):
                 return Conflict("both-added", (name,), "adds it", "it was added with other inputs")
         return nodes
 
@@ -587,7 +592,7 @@ class Changeset:
         return replace(made, handling=FrozenDict({**self.handling, **then.handling}), subgraphs=subgraphs)
 
 
-_KINDS: Mapping[type[DagError], str] = {UnboundParameter: "unbound", TypeMismatch: "type"}
+_CONFLICT_KINDS: Mapping[type[DagError], str] = {UnboundParameter: "unbound", TypeMismatch: "type"}
 _RUNNING, _FINISHED = ("refuse", "finish_old", "restart"), ("refuse", "keep", "stale", "rerun")
 _HANDLINGS = {(r, f) for r in _RUNNING for f in _FINISHED}
 
@@ -623,11 +628,11 @@ def _edge_conflict(edge: Edge, change: EdgeChange, wire: Wire | None) -> Conflic
     return Conflict(kind, (f"{edge[0]} -> {edge[1]}",), ours, theirs)
 
 
-def _ends(changeset: Changeset) -> str:
+def _list_added_edges(changeset: Changeset) -> str:
     return ", ".join(f"{up} -> {down}" for up, down in changeset.edges_added)
 
 
-def _names(changeset: Changeset) -> tuple[str, ...]:
+def _nodes_of_edges(changeset: Changeset) -> tuple[str, ...]:
     return tuple(sorted({name for edge in changeset.edges for name in edge}))
 
 
@@ -647,11 +652,13 @@ def _to_data(changeset: Changeset) -> dict[str, Any]:
         data["reloads"] = encode(changeset.reloads)
     if changeset.notes:
         data["notes"] = encode(FrozenDict(changeset.notes))
-    data |= sources.to_data()
-    optional_parts = {"results": changeset.results, "inputs": changeset.inputs, "subgraphs": changeset.subgraphs}
-    for name, values in optional_parts.items():
-        if values:
-            data[name] = encode(FrozenDict(values))
+    data |= sources.to_data()  # the table of source texts
+    if changeset.results:
+        data["results"] = encode(FrozenDict(changeset.results))
+    if changeset.inputs:
+        data["inputs"] = encode(FrozenDict(changeset.inputs))
+    if changeset.subgraphs:
+        data["subgraphs"] = encode(FrozenDict(changeset.subgraphs))
     return data
 
 

@@ -1,7 +1,7 @@
-"""What the end of one proposal means for the others: they follow the new version, go on after an edit, or end.
+"""What the end of one proposal means for the others: they are rebased, resume their vote, or end too.
 
-This happens in the step of its cause. So nobody votes on a proposal that can never apply, and no hold ends before the
-proposer of a lost change is asked again.
+All of this happens in the same step as that end. So nobody votes on a proposal that can never apply, and nodes that are
+held for an agent do not start before that agent is asked to try again.
 """
 
 from __future__ import annotations
@@ -32,12 +32,12 @@ def follow_proposals(step: Step) -> None:
             turns.end_rivals(step, event.proposal)
             _rebase_open_changes(step)
         elif isinstance(event, ev.ProposalRevised):
-            # Ask the policy at once, since it may need no new ballot, as for a proposal of the owner.
+            # The policy may decide the revision without any new ballot, as for a proposal of the owner.
             settle(step, event.proposal)
         elif isinstance(event, _ENDS):
             proposal = step.state.proposals[event.proposal]
-            _end_suspension(step, proposal)  # if it was a person's edit of another proposal
-            # An agent may try again if its proposal has ended in a conflict or failed a late check.
+            _end_suspension(step, edit=proposal)  # does nothing unless it was a person's edit of another proposal
+            # An agent may try again if its proposal has ended in a conflict, or has failed a check after the vote.
             turns.ask_again(step, proposal)
 
 

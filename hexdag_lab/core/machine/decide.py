@@ -5,7 +5,8 @@ effects to repeat after a crash.
 
 A *message* is a command or a report. An *event* is a fact for the journal. An *effect* is something that the controller
 has to do, such as to submit a task or to reply. A `Step` collects the events and effects of one message. The *pool* is
-the run's workers, with their scheduler.
+the run's workers, with their scheduler. A *turn* is a request to an agent for a plan, a repair or a revision. A
+*walker* is an attempt that takes the cases of a queue through their stages.
 """
 
 from __future__ import annotations
@@ -101,10 +102,12 @@ def _handle(step: Step, message: ms.Message) -> None:
         if isinstance(message, ms.COMMANDS):  # the sender of a command waits for a reply
             step.reply(Refused("there is no such run", rule="unknown-run", fix="see lab.runs()"))
         return
-    # A daily budget is renewed before the message can spend from it. Only a new leader's `Attach` goes first.
-    if old_state.day is not None and not isinstance(message, ms.Attach):
+    # A daily budget is renewed before the message can spend from it. A new leader's `Attach` is the exception: it stops
+    # the budget's clock at the last event, so a renewal before it would count the time without a leader as used.
+    has_daily_budget = old_state.day is not None
+    if has_daily_budget and not isinstance(message, ms.Attach):
         days.renew_if_due(step)
-    _route(step, message)
+    _call_handler(step, message)
     _follow_pool(step, message)
     _follow_up(step, old_state, message)
 
@@ -123,6 +126,23 @@ def _follow_up(step: Step, old_state: RunState, message: ms.Message) -> None:
     # Calls of models that are still open are charged if the message means that their end will never be reported.
     if step.state.ledger.open and may_lose_calls(step, message):
         lost_calls.charge_lost(step, message)
+    _follow_up_proposals(step, old_state, message)
+    # Nodes that wait for a vote or an answer go on if it has come.
+    waits.follow_up(step, old_state, message)
+    # In a queue, the cases that have just ended may show whether an earlier change has helped.
+    if old_state.queue is not None:
+        verdicts.record_verdicts(step, old_state.queue)
+    if old_state.resting:
+        _wake_if_needed(step)
+    # The new events may give an agent a turn, and may make nodes wait for an agent or let them go on.
+    if step.events:
+        turns.follow_up(step, old_state)
+        holding.begin_holds(step)
+        holding.end_holds(step)
+
+
+def _follow_up_proposals(step: Step, old_state: RunState, message: ms.Message) -> None:
+    """Bring the open proposals up to date with what has changed since `old_state`."""
     # A queue has got new rules, which may change who decides its open proposals.
     if step.state.earlier_rules is not old_state.earlier_rules:
         new_rules.hand_over_votes(step)
@@ -132,20 +152,9 @@ def _follow_up(step: Step, old_state: RunState, message: ms.Message) -> None:
     # In a queue with groups, a new message may outdate a call of a tool that waits for approval.
     if old_state.queue is not None and old_state.queue.terms.group:
         queue_requests.replace_requests(step)
-    # Nodes that wait for a vote or an answer go on if it has come.
-    waits.follow_up(step, old_state, message)
-    if old_state.queue is not None:
-        verdicts.record_verdicts(step, old_state.queue)
-    if old_state.resting:
-        _wake_if_needed(step)
-    # The new events may ask an agent for a repair or a revision, and may make nodes wait for an agent.
-    if step.events:
-        turns.follow_up(step, old_state)
-        holding.begin_holds(step)
-        holding.end_holds(step)
 
 
-def _route(step: Step, message: ms.Message) -> None:
+def _call_handler(step: Step, message: ms.Message) -> None:
     """Call the handler of the message's type."""
     if (routed := rules_for(message).route(step, message)) is not None:
         kind: type = type(routed)
@@ -154,11 +163,13 @@ def _route(step: Step, message: ms.Message) -> None:
 
 
 def _follow_pool(step: Step, message: ms.Message) -> None:
-    """Tell the features that have work on several workers when a worker has come or gone."""
+    """If the message says that workers have come or gone, end the work that was lost, and use the new workers."""
+    # Without an event, the report has changed nothing.
     if step.events and isinstance(message, ms.WorkerSeen | ms.PoolChanged):
-        shards.follow_pool(step, message)
+        shards.follow_pool(step, message)  # a shard is one worker's part of a map
         if step.state.queue is not None:
             walkers.follow_pool(step, message)
+    # A test of a proposal on past cases loses its job with the worker, or with the old leader's pool (`Attach`).
     if step.state.case_tests.recent and isinstance(message, ms.Attach | ms.WorkerSeen):
         job_reports.follow_pool(step, message)
 
@@ -173,11 +184,9 @@ def _wake_if_needed(step: Step) -> None:
         return
     has_unsettled_nodes = state.left > 0
     awaits_members = state.open or state.discussion.open  # open proposals, or agents that were asked something
-    if has_unsettled_nodes or state.is_trying or awaits_members or _may_need_goal_check(step):
-        step.emit(ev.RunWoken)
-        step.effects = published(step.state) + step.effects  # the pool needs all versions again, before any task
-        # Ask again for agents' missing votes on calls of tools: the process that asked for them may have ended.
-        step.effects += tool_voters.late_votes(step.state)
+    has_open_trial = state.is_trying  # somebody tries nodes out, without a proposal
+    if has_unsettled_nodes or has_open_trial or awaits_members or _may_need_goal_check(step):
+        _wake(step)
     elif any(isinstance(event, ev.VersionCommitted) for event in step.events):
         # The run stays at rest, but its status may change: the new version may have removed the node that had failed.
         status = attempts.final_status(state)
@@ -185,8 +194,17 @@ def _wake_if_needed(step: Step) -> None:
             step.emit(ev.RunFinished, status=status)
 
 
+def _wake(step: Step) -> None:
+    """Record that a resting run goes on, and send the pool and the agents what they need for that."""
+    step.emit(ev.RunWoken)
+    step.effects = published(step.state) + step.effects  # the pool needs all versions again, before any task
+    # Ask again for agents' missing votes on calls of tools: the process that asked for them may have ended.
+    step.effects += tool_voters.late_votes(step.state)
+
+
 def _may_need_goal_check(step: Step) -> bool:
-    """A revert brings other results although no node runs, and more money lets a postponed check call its model."""
+    """Return whether the run's `done_when` may have to be called again, although no node has to run."""
+    # A revert brings other results, and more money lets a postponed check call its model.
     has_changed = any(isinstance(event, ev.VersionCommitted | ev.BudgetRaised) for event in step.events)
     return has_changed and attempts.may_meet_goal(step.state)
 
@@ -390,24 +408,29 @@ def _tick(step: Step, m: ms.Tick) -> None:
 
 def _dispatch(step: Step, message: ms.Dispatch) -> None:
     """Apply the approved proposals, and then start whatever can start. A `Dispatch` follows each batch of messages."""
+    _apply_proposals(step)
+    budget_requests.watch(step)  # pauses the run at a limit of its budget, or resumes it if the work fits again
+    attempts.dispatch(step, message)
+    if step.state.queue is not None:
+        walkers.dispatch(step)
+    # A node did not fit into the budget, so the run may have to pause and ask for more.
+    if step.exceeds_budget:
+        budget_requests.watch(step)
+
+
+def _apply_proposals(step: Step) -> None:
+    """Apply the approved proposals that need not wait any longer, and end what has waited for them."""
     if step.state.approved:
-        proposal_kinds.land(step)  # applies those that need not wait any longer
+        proposal_kinds.land(step)
     # Go on with the tests of proposals on a queue's past cases. The end of a test may apply its proposal.
     if step.state.case_tests.recent:
         jobs.dispatch(step)
-    # Draw the consequences now, before nodes are chosen: a hold may have ended, and no further step may come.
+    # `_follow_up` would be too late: this dispatch has to start the nodes whose hold ends, since no other may come.
     if step.events:
         aftermath.follow_proposals(step)
         turns.drop_needless_turns(step)
         holding.end_holds(step)
     trials.end_trials(step)  # stops the nodes that were tried out for a proposal that is now decided
-    budget_requests.watch(step)  # pauses the run at a limit of its budget, or resumes it if the work fits again
-    attempts.dispatch(step, message)
-    if step.state.queue is not None:
-        walkers.dispatch(step)  # a walker is an attempt that takes a queue's cases through their stages
-    # A node did not fit into the budget, so the run may have to pause and ask for more.
-    if step.exceeds_budget:
-        budget_requests.watch(step)
 
 
 Handler = Callable[[Step, Any], None]
@@ -474,7 +497,10 @@ _HANDLERS: Mapping[type, Handler] = {
 
 
 def _feature_tables() -> Iterator[Mapping[type, Handler]]:
-    """Yield the handlers that a plain run does not need. A feature loads when its table is reached."""
+    """Yield a table of handlers for each feature that a plain run does not need.
+
+    These modules load on first use (see `lazy_modules`). As a generator, this loads none beyond the wanted table.
+    """
     yield {ms.MarkFiles: changed_files.mark_files}
     yield {
         ms.Propose: proposals.propose,

@@ -90,13 +90,15 @@ def evolve(state: RunState, event: ev.AnyEvent) -> RunState:
     if new_state.queue is not None:
         new_state = _follow_up_queue(state, new_state, event)
     new_state = _follow_up_scheduling(state, new_state, event)
-    # The budget's clock runs only while attempts are in the pool, so that it does not count while people think.
+    # A time budget's clock runs only while attempts are in the pool, so that it does not count while people think.
     is_working = new_state.at_work > 0 and new_state.status is RunStatus.RUNNING
     is_clock_running = new_state.since is not None
     if is_working != is_clock_running:
-        new_state = update_clock(new_state, stopped=event.at, since=event.at if is_working else None)
-    # Remember the last event that agents get, and the last one that told something new about durations or failures.
+        running_since = event.at if is_working else None
+        new_state = update_clock(new_state, stopped=event.at, since=running_since)
+    # The run cannot rest before the agents' `on_event` hooks have handled the last event that they get.
     last_for_agents = event.seq if is_hooked(new_state, event) else state.hookable
+    # A proposal's estimate may be outdated by an event that tells how long nodes take, or how often they fail.
     last_measurement = event.at if kind in _MEASURING else state.measured
     return new_state._replace(seq=event.seq, at=event.at, hookable=last_for_agents, measured=last_measurement)
 
@@ -115,9 +117,10 @@ def _follow_up_queue(old_state: RunState, state: RunState, event: ev.AnyEvent) -
 
 
 def _follow_up_scheduling(old_state: RunState, state: RunState, event: ev.AnyEvent) -> RunState:
-    """Return `state` without what ended attempts have left behind, and with the nodes queued that an event frees."""
+    """Return `state` after cleaning up behind ended attempts, and queueing the nodes that need not wait any longer."""
     # Drop the waits, the moves between workers and the claims of leases whose attempts have ended.
-    if (state.steps.parked or state.steps.given_up) and state.nodes is not old_state.nodes:
+    has_waits = state.steps.parked or state.steps.given_up  # of attempts, for people or money
+    if has_waits and state.nodes is not old_state.nodes:
         state = without_ended_waits(state)
     if state.moves:
         state = without_ended_moves(state)
@@ -306,7 +309,7 @@ def _submitted(state: RunState, event: ev.AttemptsSubmitted) -> RunState:
         new_records[dependent] = record._replace(unsent=record.unsent - count)
     freed_nodes = [dependent for dependent in submitted_upstreams if not new_records[dependent].unsent]
     submitted_nodes = [name for name, _ in event.nodes]
-    state = dequeue(state, event.taken, event.from_lanes, submitted_nodes)
+    state = dequeue(state, from_frontier=event.taken, from_lanes=event.from_lanes, submitted=submitted_nodes)
     state = state._replace(nodes=state.nodes.update(new_records), outstanding=state.outstanding + len(event.nodes))
     return enqueue(state, freed_nodes)
 
@@ -315,15 +318,17 @@ def _submitted_record(state: RunState, name: str, fence: int) -> NodeRecord:
     """Return a node's record for its new submission `fence`."""
     record = state.nodes[name]
     # Late reports about the last few submissions may still come, so keep how often each of them has begun.
-    earlier_starts = (*record.earlier, record.begun)[-REMEMBERED:] if record.fence else ()
+    earlier_starts: tuple[int, ...] = ()
+    if record.fence:  # 0 before the first submission
+        earlier_starts = (*record.earlier, record.begun)[-REMEMBERED:]
     return record._replace(
         submitted=True,
         fence=fence,
         earlier=earlier_starts,
         code=state.dag.entries[name].spec.code.digest.hex(),
-        reuse=with_attempt_recipe(state, name),  # what the result will be made from, for the cache
+        reuse=with_attempt_recipe(state, name),  # for the cache: the code and inputs of this attempt
         chained=record.unmet > 0,  # it waits in the pool for an upstream
-        saw=record.sees or state.version,  # the version that its `ctx.dag` shows
+        saw=record.sees or state.version,  # the version in its `ctx.dag`; a wait for a decision pins it (`sees`)
         # What belonged to the last submission is reset.
         due=None, repeats=0, begun=0, movable=False, checkpoints=0, spread=None, stale="", set_by="",
     )  # fmt: skip
@@ -403,15 +408,12 @@ def _node_succeeded(state: RunState, event: ev.NodeSucceeded) -> RunState:
     new_records = {event.node: _succeeded_record(state, record, event)}
     ready_nodes = []
     for name in non_cleanup_dependents(state, event.node):
-        dependent = state.nodes[name]
-        unmet = dependent.unmet - 1  # its upstreams that are still unfinished
-        if unmet == 0 and dependent.state is NodeState.WAITING:
-            new_records[name] = dependent._replace(unmet=0, state=NodeState.READY, why="")
-        else:
-            new_records[name] = dependent._replace(unmet=unmet)
-        if unmet == 0 and not dependent.submitted:
+        dependent = _after_upstream_succeeded(state.nodes[name])
+        new_records[name] = dependent
+        if not dependent.unmet and not dependent.submitted:
             ready_nodes.append(name)
-    early_results = state.held  # those that were reported before the results of their upstreams
+    # If this result was reported before those of its upstreams, it was held until now.
+    early_results = state.held
     if event.node in early_results:
         early_results = early_results.without([event.node])
     state = state._replace(
@@ -425,6 +427,14 @@ def _node_succeeded(state: RunState, event: ev.NodeSucceeded) -> RunState:
     return enqueue(state, ready_nodes)
 
 
+def _after_upstream_succeeded(record: NodeRecord) -> NodeRecord:
+    """Return a node's record with one unfinished upstream less. After the last one, a waiting node is ready."""
+    unmet = record.unmet - 1
+    if unmet == 0 and record.state is NodeState.WAITING:
+        return record._replace(unmet=0, state=NodeState.READY, why="")
+    return record._replace(unmet=unmet)
+
+
 def _succeeded_record(state: RunState, record: NodeRecord, event: ev.NodeSucceeded) -> NodeRecord:
     """Return a node's record with the event's result."""
     return record._replace(
@@ -436,8 +446,8 @@ def _succeeded_record(state: RunState, record: NodeRecord, event: ev.NodeSucceed
         output=event.output,
         worker=event.worker or record.worker,
         version=event.version,
-        reuse=with_result_recipe(state, record.reuse, event.seq),  # what the result was made from, for the cache
-        # What belonged to the way there is reset.
+        reuse=with_result_recipe(state, record.reuse, event.seq),  # for the cache: its code and inputs
+        # The fields that describe an unfinished, failed or outdated attempt are reset.
         submitted=False, why="", failure=None, changed_file="", saved=None, waits_for="", place="",
     )  # fmt: skip
 
@@ -715,7 +725,10 @@ _MEASURING = frozenset(
 
 
 def _evolver_tables() -> Iterator[Mapping[type, Evolver]]:
-    """Yield the evolvers of every run, and then those of each feature. A feature loads when its table is reached."""
+    """Yield the table of evolvers that every run needs, and then a table for each feature.
+
+    The features' modules load on first use (see `lazy_modules`). As a generator, this loads none beyond the wanted one.
+    """
     yield _EVOLVERS
     yield evolve_proposals.PROPOSALS
     yield {ev.VersionCommitted: evolve_versions.version_committed, ev.TrialProgressed: evolve_record.trial_progressed}

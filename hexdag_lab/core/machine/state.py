@@ -305,15 +305,21 @@ class RunState(NamedTuple):
 
     def policy_for(self, proposal: Proposal) -> Policy:
         """Return the policy that decides a proposal: the run's own, except for notes, calls of tools and old rules."""
-        sends_note = proposal.changeset.notes and proposal.changeset.noted  # and does not only take one back
-        if sends_note and proposal.electorate is not None:
-            return without_agents(self.policy, proposal.electorate)  # the node's own agent has no vote on a note
+        # `noted` has the nodes that get a new note; `notes` also has those whose note is taken back.
+        sends_note = proposal.changeset.notes and proposal.changeset.noted
+        voters = proposal.electorate  # None until the vote opens
+        # The node's own agent has no vote on a note, so drop the rules that the voters cannot meet without it.
+        if sends_note and voters is not None:
+            return without_agents(self.policy, voters)
+        if self.earlier_rules:
+            return self._policy_after_new_rules(proposal)
         is_tool_call = proposal.call is not None
-        if not self.earlier_rules:
-            return self.tools.vote_on(proposal) if is_tool_call else self.policy
-        # This is a queue whose rules were replaced, and a proposal may still be voted on under the earlier ones.
+        return self.tools.vote_on(proposal) if is_tool_call else self.policy
+
+    def _policy_after_new_rules(self, proposal: Proposal) -> Policy:
+        """Return a proposal's policy in a queue whose rules were replaced. It may still be that of earlier rules."""
         rules = self.rules_under(proposal)
-        if not is_tool_call:
+        if proposal.call is None:  # it is no call of a tool
             return rules.policy
         # A call that was opened before the policy for tools changed keeps the policy of that time.
         return self.tools.earlier_votes.get(proposal.id) or ToolVote(rules.tool_policy)
@@ -391,7 +397,10 @@ class RunState(NamedTuple):
         return next((v for v in reversed(self.versions) if v.digest == digest), None)
 
     def next_due(self, now: float = 0.0) -> float | None:
-        """Return the earliest time at which something is due, such as a retry or a deadline; None if nothing is."""
+        """Return the earliest time at which something is due, such as a retry or a deadline; None if nothing is.
+
+        With `now`, a vote's deadline that has passed and has changed nothing gives way to that vote's next deadline.
+        """
         if self.resting:
             return None
         if self.study is not None:
@@ -404,13 +413,25 @@ class RunState(NamedTuple):
         times += [due for due in map(self.due_of, self.holds) if due is not None]  # ends of agents' holds
         if self.day is not None:
             times.append(self.day.ends_at)  # the renewal of a daily budget
-        if self.budget is not None and self.budget.seconds is not None and self.since is not None and self.limited:
-            times.append(self.since + self.budget.seconds - self.ran)  # when the budget's time is used up
-        for id_ in self.timed:  # deadlines of votes
+        if (budget_end := self._end_of_time_budget()) is not None:
+            times.append(budget_end)
+        times += self._vote_deadlines(now)
+        return min(times, default=None)
+
+    def _end_of_time_budget(self) -> float | None:
+        """Return when the budget's seconds are used up; None if its clock stands still, or only clean-up is left."""
+        if self.budget is None or self.budget.seconds is None or self.since is None or not self.limited:
+            return None
+        return self.since + self.budget.seconds - self.ran
+
+    def _vote_deadlines(self, now: float) -> list[float]:
+        """Return the next deadline of each vote that is under way."""
+        times = []
+        for id_ in self.timed:
             proposal = self.proposals[id_]
             if proposal.state is ProposalState.OPEN and proposal.electorate and not self.is_suspended(proposal):
                 times += self._deadline(proposal, proposal.electorate, now)
-        return min(times, default=None)
+        return times
 
     def _queue_dues(self, queue: QueueState) -> list[float]:
         """Return the times at which something is due in a queue."""

@@ -6,7 +6,8 @@ node, the rule and the fix.
 
 A node is *at work* if it runs or is suspended. To *restart* a node is to interrupt that attempt and begin another. To
 *rerun* a node is to run it again after it has ended. Either way the node is *reopened*, and the work below it is
-outdated. A change's *handling* of a node is its `running=` and `finished=`.
+outdated. A change's *handling* of a node is its `running=` and `finished=`. A change's `results` set a node's result,
+or discard it with None, as `run.rerun` does. Only `plan_results` plans those nodes, so the other steps skip them.
 """
 
 from __future__ import annotations
@@ -19,6 +20,7 @@ from hexdag_lab.core.dag.changeset import Changeset, Handling
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.keys import spec_key
 from hexdag_lab.core.dag.notes import NoteChange, how_to_look
+from hexdag_lab.core.dag.structure.levels import reached
 
 from .inputs import taken_by_parameter
 from .run import PASSED, SETTLED, NodeRecord, NodeState, is_set_by_hand
@@ -47,16 +49,19 @@ class Plan:
     rerun: tuple[str, ...] = ()
     losses: tuple[tuple[str, int], ...] = ()
     refusals: tuple[Refusal, ...] = ()
-    reopened: tuple[str, ...] = ()  #: see `implied_reruns_of`
+    reopened: tuple[str, ...] = ()  #: only the nodes that start again implicitly: see `implied_reruns_of`
 
 
 def implied_reruns_of(changeset: Changeset, record_of: RecordOf) -> tuple[str, ...]:
-    """Return the nodes that a change starts again, although its `running=` and `finished=` do not say so."""
+    """Return the nodes that a change starts again, although its `running=` and `finished=` do not say so.
+
+    For example, an agent adds the edge `new_search -> summary`, and the finished `summary` runs again to use it.
+    """
     rewired_nodes = {down for _, down in changeset.edges}
     names = []
     for name in sorted({*changeset.changed, *rewired_nodes}):
         record = record_of(name)
-        # A new or removed node cannot start again, and `plan_results` has the nodes whose result changes.
+        # A new or removed node cannot start again. If the change sets or discards the result, it has said what happens.
         if record is None or name in changeset.results or name in changeset.removed:
             continue
         if _is_rerun_implied(changeset, name, record):
@@ -71,7 +76,7 @@ def _is_rerun_implied(changeset: Changeset, name: str, record: NodeRecord) -> bo
     if handling is not None:
         # `finished="rerun"` also covers a node that had finished, and that another change has started again since.
         return is_rerunning and handling.finished == "rerun" and handling.running == "refuse"
-    # An agent that gives a node a further input, such as `new_search -> summary`, wants the node to use it.
+    # An agent that gives a node a further input wants the node to use it.
     if not only_gets_inputs(changeset, name):
         return False
     if record.state in PASSED or is_rerunning:  # PASSED: it has succeeded or was skipped
@@ -134,7 +139,7 @@ class _Planner:
         self.reopened.add(name)
 
     def plan_nodes(self) -> None:
-        """Plan each changed or removed node, except those that get a result or lose it: see `plan_results`."""
+        """Plan each changed or removed node, unless the change sets or discards its result."""
         changeset = self.changeset
         for name in changeset.changed:
             if name not in changeset.results:
@@ -175,11 +180,11 @@ class _Planner:
             self.refusals.append(_finished(name, removed=True))
 
     def plan_edges(self) -> None:
-        """Start each node again whose inputs change, if the node has failed or the change allows that."""
+        """Rerun or restart the nodes whose incoming edges change, if they have failed or their handling asks for it."""
         changeset = self.changeset
         for _upstream, name in changeset.edges:
             record = self.record_of(name)
-            # New and removed nodes are planned already, and `plan_results` has the nodes whose result changes.
+            # Skip a node that is new or removed, or whose result the change sets or discards: other steps plan those.
             if record is None or name not in self.new or name in changeset.results:
                 continue
             handling = changeset.handling.get(name, _DEFAULT_HANDLING)
@@ -215,7 +220,7 @@ class _Planner:
                     self.rerun.add(dependent)
 
     def plan_notes(self) -> None:
-        """Start each node again that has to read its changed notes. Refuse a note that its node would never read."""
+        """Restart or rerun the nodes that must read their changed notes. Refuse a note that would never be read."""
         changeset = self.changeset
         unplanned_nodes = changeset.notes.keys() - changeset.results.keys() - self.reopened - self.cancel
         for name in unplanned_nodes:
@@ -226,14 +231,14 @@ class _Planner:
             gets_new_note = name in changeset.noted  # otherwise a note is only taken back or restored
             if gets_new_note and (refusal := why_no_note(name, record, spec.agent)) is not None:
                 self.refusals.append(refusal)
-            elif _starts_again(record, changeset.notes[name], is_map=spec.each is not None):
+            elif _must_start_again_for_notes(record, changeset.notes[name], is_map=spec.each is not None):
                 if _at_work(record):
                     self._restart(name)
                 else:
                     self._rerun(name)
 
     def plan_dependents(self, cleanups: Iterable[str]) -> None:
-        """Start the nodes again that are below reopened nodes, and the nodes whose work a clean-up has undone."""
+        """Restart or rerun the nodes below reopened nodes, and the nodes whose work a clean-up has undone."""
         # A node that gets its result from the change does not run, whatever happens above it.
         nodes_with_set_result = {name for name, result in self.changeset.results.items() if result is not None}
         outdated_nodes = _outdated_nodes(self.new, self.reopened, self.record_of, nodes_with_set_result)
@@ -256,18 +261,24 @@ class _Planner:
         Such a node is between two attempts, as before a retry, so the other steps take it for one that has not begun.
         """
         changeset, new = self.changeset, self.new
+        # `spec_key` is a hash of what a result depends on, such as the code and the parameters.
         outdated_nodes = {name for name in changeset.changed if spec_key(old.nodes[name]) != spec_key(new.nodes[name])}
-        outdated_nodes.update(down for _, down in changeset.edges)
-        for name in self.restart | self.rerun | changeset.results.keys():
-            if name in new:
-                outdated_nodes.update(new.dependents(name))
-        if changeset.inputs:
-            readers = {name for name, entry in new.entries.items() if taken_by_parameter(entry, changeset.inputs)}
-            outdated_nodes.update(readers)
+        outdated_nodes |= self._nodes_with_other_inputs()
         for name in outdated_nodes - changeset.results.keys():
             if name in new and _waits_with_checkpoint(self.record_of(name)):
                 self.start.discard(name)
                 self.restart.add(name)
+
+    def _nodes_with_other_inputs(self) -> set[str]:
+        """Return the nodes that get other edges, another result of an upstream, or another input of the run."""
+        changeset, new = self.changeset, self.new
+        names = {down for _, down in changeset.edges}
+        for upstream in self.restart | self.rerun | changeset.results.keys():
+            if upstream in new:
+                names.update(new.dependents(upstream))
+        if changeset.inputs:
+            names.update(name for name, entry in new.entries.items() if taken_by_parameter(entry, changeset.inputs))
+        return names
 
     def finish(self, implied_reruns: tuple[str, ...]) -> Plan:
         """Return the plan, with the attempts that are lost, and with a refusal for each input that cannot change."""
@@ -286,7 +297,7 @@ class _Planner:
             rerun=tuple(sorted(self.rerun)),
             losses=tuple(sorted(losses)),
             refusals=tuple(refusals),
-            reopened=implied_reruns,
+            reopened=implied_reruns,  # not `self.reopened`: this field lists only what the change did not ask for
         )
 
 
@@ -302,13 +313,13 @@ def why_no_note(name: str, record: NodeRecord, agent: str | None) -> Refusal | N
     return None
 
 
-def _starts_again(record: NodeRecord, change: NoteChange, *, is_map: bool) -> bool:
-    """Whether a change of its notes starts a node again. One that runs finds a new note at its next look."""
+def _must_start_again_for_notes(record: NodeRecord, change: NoteChange, *, is_map: bool) -> bool:
+    """Return whether a node must start again, because it has read a dropped note, or would miss a new one."""
     if record.notes.has_read_any(change.dropped):
         return _has_started(record) or _waits_with_checkpoint(record)
     if not change.added:
         return False
-    if _at_work(record):
+    if _at_work(record):  # unless it is a map, it finds the new note when it next looks at its notes
         return is_map
     return record.state in (NodeState.SUCCEEDED, NodeState.FAILED) or (record.declined and record.notes.own.reached > 0)
 
@@ -420,12 +431,8 @@ def _repeats_for_cleanup(dag: Dag, starting_nodes: set[str], record_of: RecordOf
     # Blocked nodes below the starting ones will now get to run too.
     starting_nodes |= {name for name in dag.below(*starting_nodes) if is_blocked(record_of(name))}
     # Walk up from the starting nodes, and collect the upstreams that they need again.
-    nodes_to_run = set(starting_nodes)
-    pending_nodes = sorted(starting_nodes)
-    while pending_nodes:
-        upstreams = _upstreams_to_repeat(dag, pending_nodes.pop(), undone_by, record_of)
-        pending_nodes += sorted(upstreams - nodes_to_run)
-        nodes_to_run |= upstreams
+    repeated_upstreams = reached(starting_nodes, lambda name: _upstreams_to_repeat(dag, name, undone_by, record_of))
+    nodes_to_run = starting_nodes | repeated_upstreams
     # Each clean-up below a node that runs has to follow that node once more.
     repeated_cleanups = {cleanup for cleanup in begun_cleanups if ancestors_of[cleanup] & nodes_to_run}
     return (nodes_to_run | repeated_cleanups) - starting_nodes

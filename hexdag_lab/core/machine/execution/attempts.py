@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from hashlib import sha256
-from typing import Any, NamedTuple
+from typing import Any, Literal, NamedTuple
 
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.speedups import last_answer
@@ -52,7 +52,7 @@ from .lost_results import lost as lost_results
 from .lost_results import needed, recompute
 from .readiness import current_wave
 
-#: None, which clean-up gets where there is no result
+#: the stored form of None, which a clean-up node gets for a missing result
 NOTHING = ValueRef("json", 4, sha256(b"null").hexdigest(), b"null")
 POLL_TIMEOUT = 300.0  #: seconds, by default. A source that hangs would otherwise end all polls, unnoticed
 _NOTHING_TAKEN = Taken()
@@ -64,7 +64,8 @@ def dispatch(step: Step, message: ms.Dispatch) -> None:
     """Submit as many nodes as the pool has room for, and let the run rest if nothing is left to do."""
     # Results that were only in the memory of lost workers are computed again, if they are still needed.
     if step.state.lost and step.state.status is RunStatus.RUNNING:
-        needed_nodes = needed(step.state, lost_results(step.state))
+        lost_nodes = lost_results(step.state)
+        needed_nodes = needed(step.state, lost_nodes)
         recompute(step, needed_nodes)
     _record_completed_waves(step)
     if step.state.status is RunStatus.RUNNING:
@@ -118,12 +119,13 @@ def _record_completed_waves(step: Step) -> None:
 def _submit(step: Step) -> None:
     """Submit queued nodes until the pool is full, no node can go, or the cache has to answer first."""
     slots, lookahead = step.state.slots, step.state.lookahead
-    # Refill in larger portions: while the pool has work beyond its slots, half of the lookahead may run down first.
+    # Wait until over half of the lookahead is free, so that nodes go in batches, and not one after each result.
+    # With 4 slots and a lookahead of 8, the pool takes 12 attempts, and is refilled when 7 are left.
     refill_at = slots + max(0, lookahead // 2 - 1)
     if step.state.at_work > refill_at:
         return
     tasks: list[Task] = []
-    remaining_budget = purse(step.state)
+    remaining_budget = purse(step.state)  # None if neither money nor the number of nodes is limited
     last_wave = current_wave(step.state) if step.state.schedule == "waves" else None
     # Submitting a portion may queue its dependents, which the next round can chain to it.
     while (room := slots + lookahead - step.state.at_work) > 0:
@@ -138,7 +140,7 @@ def _submit(step: Step) -> None:
             step.emit(ev.LeasesClaimed, nodes=tuple(portion.leases.items()))
         if portion.cache_keys:
             _ask_cache(step, portion.cache_keys)
-            break  # the answers come as a message, and with it the next portion
+            break  # the cache's answer is a message, after which the next dispatch goes on
     if tasks:
         step.act(ef.Submit(tuple(tasks)))
 
@@ -167,39 +169,47 @@ def _take_portion(step: Step, room: int, remaining_budget: Purse | None, last_wa
     pay for stays in its queue, and ends the portion.
     """
     state = step.state
-    fences: dict[str, int] = {}
-    cache_keys: dict[str, str] = {}
-    cache_misses: dict[str, str] = {}
-    leases: dict[str, str] = {}
+    portion = _Portion(fences={}, cache_keys={}, cache_misses={}, leases={}, taken=_NOTHING_TAKEN)
     queue = CandidateQueue(state, last_wave)
     held_nodes = HeldNodes(state)
-    while len(fences) < room and (head := queue.head()) is not None:
+    while len(portion.fences) < room and (head := queue.head()) is not None:
         name, lane = head
-        is_duplicate = name in fences or name in cache_keys  # a node may have been queued twice
+        is_duplicate = name in portion.fences or name in portion.cache_keys  # a node may have been queued twice
         if is_duplicate or not _may_submit(state, name, lane, last_wave) or name in held_nodes:
             queue.take(lane, submitted=False)
             continue
-        record, spec = state.nodes[name], state.dag.entries[name].spec
-        cache_key, why_missed = to_look_up(state, name)
-        has_lease, lease_to_claim = to_claim(state, name)  # only a node with `exclusive=` can lack one
-        if cache_key:
-            if cache_key != record.reuse.asked:  # otherwise that look-up is already under way
-                cache_keys[name] = cache_key
-        elif not capable(state, spec.requires):
-            pass  # it waits for a worker that has what it requires
-        elif not has_lease:
-            if lease_to_claim:  # otherwise the claim is already under way
-                leases[name] = lease_to_claim
-        # `takes` reserves the node's cost if it fits. The budget does not limit clean-up nodes (`always`).
-        elif remaining_budget and not spec.always and not remaining_budget.takes(spec, record):
+        outcome = _add_to_portion(portion, state, name, remaining_budget)
+        if outcome == "over budget":
             step.exceeds_budget = True
             break
-        else:
-            fences[name] = _next_fence(state, spec, record)
-            if why_missed != record.reuse.why:  # only a new reason is recorded
-                cache_misses[name] = why_missed
-        queue.take(lane, submitted=name in fences)
-    return _Portion(fences, cache_keys, cache_misses, leases, queue.taken)
+        queue.take(lane, submitted=outcome == "submitted")
+    return portion._replace(taken=queue.taken)
+
+
+def _add_to_portion(
+    portion: _Portion, state: RunState, name: str, remaining_budget: Purse | None
+) -> Literal["submitted", "waits", "over budget"]:
+    """Note a node's submission in `portion`, or the look-up or lease that has to come first. Return the outcome."""
+    record, spec = state.nodes[name], state.dag.entries[name].spec
+    cache_key, why_missed = to_look_up(state, name)
+    if cache_key:  # the cache may have its result
+        if cache_key != record.reuse.asked:  # otherwise that look-up is already under way
+            portion.cache_keys[name] = cache_key
+        return "waits"
+    if not capable(state, spec.requires):  # no worker has what it requires
+        return "waits"
+    has_lease, lease_to_claim = to_claim(state, name)  # only a node with `exclusive=` can lack one
+    if not has_lease:
+        if lease_to_claim:  # otherwise the claim is already under way
+            portion.leases[name] = lease_to_claim
+        return "waits"
+    # `takes` reserves the node's cost if it fits. The budget does not limit clean-up nodes (`always`).
+    if remaining_budget and not spec.always and not remaining_budget.takes(spec, record):
+        return "over budget"
+    portion.fences[name] = _next_fence(state, spec, record)
+    if why_missed != record.reuse.why:  # only a new reason is recorded
+        portion.cache_misses[name] = why_missed
+    return "submitted"
 
 
 def _may_submit(state: RunState, name: str, lane: str, last_wave: int | None) -> bool:
@@ -208,8 +218,9 @@ def _may_submit(state: RunState, name: str, lane: str, last_wave: int | None) ->
     `last_wave` is the last wave that may run. It is None unless the run has schedule="waves".
     """
     record = state.nodes.get(name)
-    # The node was removed, is already in the pool, has an upstream that is not, or waits for its next retry.
-    if record is None or record.submitted or record.unsent or record.due is not None:
+    if record is None or record.submitted:  # the node was removed, or is in the pool already
+        return False
+    if record.unsent or record.due is not None:  # it waits for an upstream to be submitted, or for its next retry
         return False
     if record.state not in (NodeState.WAITING, NodeState.READY):
         return False
@@ -218,7 +229,7 @@ def _may_submit(state: RunState, name: str, lane: str, last_wave: int | None) ->
     spec = state.dag.entries[name].spec
     if lane_of(state, spec) != lane:  # the node has changed since it was queued
         return False
-    if last_wave is not None:
+    if last_wave is not None:  # with waves, nothing is chained
         return not record.unmet and state.dag.level(name) <= last_wave
     if not record.unmet:
         return True
@@ -227,8 +238,11 @@ def _may_submit(state: RunState, name: str, lane: str, last_wave: int | None) ->
 
 
 def _needs_finished_upstreams(state: RunState, spec: NodeSpec) -> bool:
-    """Whether a node goes only when all its upstreams are done: it acts on the world, may have its result already,
-    saves items, or would hold a lease, or a place in its lane, that others could use."""
+    """Return whether a node cannot be chained, and is only submitted when all its upstreams are done.
+
+    Such a node saves items, acts on the world, or may have a cached result. Or it would hold a lease, or a place in
+    its lane, that others could use while it waits.
+    """
     if spec.each is not None or is_source(state, spec.name):
         return True
     return spec.effects or reusable(spec) or spec.exclusive is not None or lane_of(state, spec) != MAIN
@@ -264,16 +278,23 @@ def cut_off(state: RunState, requires: Iterable[str]) -> Reach | None:
 
 
 def task_of(state: RunState, name: str) -> Task:
-    """Return the `Task` for a node's latest submission: all that a worker needs, since a worker has no state."""
+    """Return the `Task` for a node's latest submission: all that a worker needs, since a worker has no state.
+
+    The fields are copied from the node's spec, its record and the run. `Task` explains each of them.
+    """
     entry, record = state.dag.entries[name], state.nodes[name]
     spec = entry.spec
     map_instructions = _map_instructions(state, spec, record)
+    timeout = None if map_instructions else _timeout_of(state, spec)  # a map's timeout is for each item
+    durable = spec.durable if state.queue is None else True  # a queue's cases need a result long after it was made
     questions = answered(state, name) if record.decisions else ()  # a node that has never waited has asked none
+    answers = FrozenDict({question.id: question.value for question in questions}) if questions else None
+    proposals = _unkeyed_proposals(state, name) if record.fence > 1 else ()  # a first submission has made none
     is_queue_source = is_source(state, name)
     return Task(
         # Which attempt it is
         run=state.run,
-        first_fence=state.fence,
+        first_fence=state.fence,  # tells this run from a deleted one with the same id
         node=name,
         fence=record.fence,
         attempt=record.started + 1,
@@ -287,9 +308,9 @@ def task_of(state: RunState, name: str) -> Task:
         collector=spec.code.collector,
         files=spec.files,
         each=map_instructions,
-        timeout=None if map_instructions else _timeout_of(state, spec),  # a map's timeout is for each item
+        timeout=timeout,
         failure=record.rescue,  # if set, the node's `on_error` runs instead of its function
-        durable=spec.durable if state.queue is None else True,  # cases need a shared result long after it was made
+        durable=durable,  # whether the result is stored
         calls=_call_settings(state),
         dry_run=state.dry_run,
         in_notebook=_has_cells(state.versions),
@@ -304,21 +325,21 @@ def task_of(state: RunState, name: str) -> Task:
         effects=spec.effects,
         is_exclusive=spec.exclusive is not None,
         # What its earlier attempts have left
-        saved=record.saved,
-        bookmark=None if record.saved is None else record.bookmark,
+        saved=record.saved,  # its checkpoint
+        bookmark=None if record.saved is None else record.bookmark,  # the answers and proposals before the checkpoint
         decision=record.decision,
         decisions=record.decisions,
         questions=questions,
-        answers=FrozenDict({question.id: question.value for question in questions}) if questions else None,
-        proposals=_unkeyed_proposals(state, name) if record.fence > 1 else (),  # a first submission has made none
-        steps=earlier_steps(state, name),
+        answers=answers,
+        proposals=proposals,
+        steps=earlier_steps(state, name),  # its recorded actions and questions, for replay
         # For the node that fetches the cases of a queue
         is_source=is_queue_source,
         group="" if state.queue is None else state.queue.terms.group,
-        flagged=case_retries.flagged_keys(state) if is_queue_source else frozenset(),
+        flagged=case_retries.flagged_keys(state) if is_queue_source else frozenset(),  # keys with refused values
         # For a node that is assigned to an agent
         proposer=spec.agent or EXECUTOR,
-        runs=_runner(state, spec.agent),
+        runs=_runner(state, spec.agent),  # the agent's function, which runs instead of the node's
         spending=state.spending(spec.agent) if spec.agent else None,
         goal=state.discussion.goal if spec.agent else "",
     )
@@ -386,11 +407,11 @@ def _map_instructions(state: RunState, spec: NodeSpec, record: NodeRecord) -> Ma
     if spec.each is None:
         return None
     concurrency = spec.concurrency
-    # Items run one at a time for a serial agent, and by default if the node needs a capability or a lease.
+    # Items run one at a time if the node's agent is `serial`, and by default if it needs a capability or a lease.
     needs_resource = spec.requires or spec.exclusive
     if is_serial(state, spec) or (concurrency is None and needs_resource):
         concurrency = 1
-    # Whether the map runs on one worker, but `workers=` would give it more.
+    # If `workers=` would give the map more workers, its worker advises that option when it runs short of CPU.
     could_spread = spec.workers is None and state.slots > 1 and _may_spread(state, spec)
     return MapInstructions(
         source=spec.each,  # the argument that has the items
@@ -400,7 +421,7 @@ def _map_instructions(state: RunState, spec: NodeSpec, record: NodeRecord) -> Ma
         backoff=spec.backoff,
         retry_on=spec.retry_on,
         timeout=spec.timeout,
-        is_costly=bool(spec.cost or spec.effects),  # then no item starts without the lab's answer
+        is_costly=bool(spec.cost or spec.effects),  # then the worker asks the leader before it starts an item
         could_spread=could_spread,
         # What earlier attempts have left, so that finished items need not run again
         scope=record.items.scope,
@@ -426,11 +447,13 @@ def _unkeyed_proposals(state: RunState, name: str) -> tuple[tuple[int, bytes], .
 def _may_bundle(spec: NodeSpec, record: NodeRecord) -> bool:
     """Return whether the pool may bundle an attempt with others in one Dask task.
 
-    Only the first attempt of a plain node may be bundled, so that the others wait for nothing but that node's own work.
+    A bundle saves Dask's overhead for each task, but its attempts share one worker, and wait for each other. So only
+    the first attempt of a node without special options is bundled.
     """
     needs_certain_worker = spec.requires or record.place  # by its capabilities, or because the node was moved there
     has_limits = spec.exclusive or spec.concurrency or spec.timeout is not None
-    is_plain = not (needs_certain_worker or has_limits or spec.effects or spec.durable or spec.each)
+    does_more_than_compute = spec.effects or spec.durable or spec.each  # it acts, or stores its result or its items
+    is_plain = not (needs_certain_worker or has_limits or does_more_than_compute)
     is_first_attempt = not (record.started or record.lost or record.saved)
     return is_plain and is_first_attempt
 
@@ -447,14 +470,16 @@ def _upstream_inputs(state: RunState, entry: Entry) -> list[Input]:
     is_cleanup = entry.spec.always
     for wire in entry.wires:
         upstream = state.nodes[wire.up]
-        # A clean-up node also runs after a failure. It gets None for a missing result, unless it has a default.
+        # A clean-up node also runs after a failure. Its parameter then keeps its default, or gets None if it has none.
         if is_cleanup and upstream.state is not NodeState.SUCCEEDED:
-            if any(param.name == wire.param for param in entry.spec.required()):
+            is_required = any(param.name == wire.param for param in entry.spec.required())
+            if is_required:
                 inputs.append(Input(wire.param, up="", fence=0, kept=NOTHING))
         # An upstream is void if it was skipped, or is optional and has failed. It gives no input.
         elif not upstream.void:
             # If the upstream has not finished, the pool will pass its result on, and finds it by name and fence.
-            result = upstream.result if upstream.passed else None
+            has_finished = upstream.passed
+            result = upstream.result if has_finished else None
             inputs.append(Input(wire.param, wire.up, upstream.fence, result))
     return inputs
 
@@ -483,14 +508,16 @@ def started(step: Step, message: ms.Started) -> None:
     if record is None:  # the attempt was taken back, or its result is already accepted
         return _record_uncounted_start(step, message)
     why = message.why
-    if record.is_under_way:
+    if record.is_under_way:  # this is not the first report of a start
         if not _is_restart(message, record):
             return None  # a duplicate or late report
         worker_gone = f"its worker {record.worker} is gone"
-        # A movable attempt saves checkpoints. Dask's repeat would not know them, so the attempt counts as lost instead.
+        # A movable attempt saves checkpoints, but Dask would repeat it from its start. So it counts as lost, and the
+        # next submission continues from the latest checkpoint.
         if record.movable:
             return lost(step, ms.Lost(message.at, message.node, message.fence, worker_gone))
         why = why or f"{worker_gone}; the pool ran it again"
+    has_effects = step.state.dag.entries[message.node].spec.effects
     return step.emit(
         ev.NodeStarted,
         node=message.node,
@@ -499,7 +526,7 @@ def started(step: Step, message: ms.Started) -> None:
         worker=message.worker,
         why=why,
         repeat=message.repeat,
-        replays=step.state.dag.entries[message.node].spec.effects,  # a node with side effects gets recorded answers
+        replays=has_effects,  # marks that such a node gets its recorded answers, which up to release 0.6 it did not
     )
 
 

@@ -1,8 +1,8 @@
 """The priority queues in which nodes wait to be submitted to the pool of workers.
 
 A *lane* is the queue of the nodes that share a limit on how many run at once. All other nodes wait in the *frontier*,
-the lane `MAIN`. Each queue is an immutable heap of (`turn`, name), and None if it is empty. Nothing is removed from the
-middle of a heap: an outdated entry is dropped when it comes out.
+the lane `MAIN`. Each queue is an immutable heap of (priority, name), and None if it is empty. Nothing is removed from
+the middle of a heap: an outdated entry is dropped when it comes out.
 
 A node with `concurrency` waits in the lane of its function. The head of a lane is submitted when fewer nodes of the
 lane are in the pool than its own limit allows, and all its upstreams are done, so that no node holds a place while it
@@ -50,7 +50,7 @@ def at_work(state: RunState, lane: str) -> tuple[str, ...]:
 
 
 def priority_of(state: RunState, name: str) -> tuple[int, ...]:
-    """A node's place in the queue: nodes on the critical path first; with waves, nodes of the first wave."""
+    """Return a node's sort key, the lowest first: the longest chain below it leads, or with waves the first wave."""
     level = state.dag.level(name)
     return (level,) if state.schedule == "waves" else (-state.ranks[name], level)
 
@@ -138,18 +138,19 @@ class CandidateQueue:
         self._taken = dict.fromkeys(self._heaps, 0)
 
     def head(self) -> tuple[str, str] | None:
-        """Return the name and the lane of the next node: the first among the lanes that have room. None if none has."""
+        """Return the name and lane of the most urgent node whose lane has room; None if there is no such node."""
         best_entry: HeapItem | None = None
         best_lane = MAIN
         for lane, heap in self._heaps.items():
             if heap is None:
                 continue
-            node_turn, name = heap.first
+            priority, name = heap.first
             if lane != MAIN and not self._has_room(lane, name):
                 continue
-            # With schedule="waves", a turn begins with the node's wave, and later waves have to wait.
-            if self._last_wave is not None and node_turn[0] > self._last_wave:
-                continue
+            if self._last_wave is not None:  # with schedule="waves", later waves have to wait
+                wave = priority[0]
+                if wave > self._last_wave:
+                    continue
             if best_entry is None or heap.first < best_entry:
                 best_entry, best_lane = heap.first, lane
         if best_entry is None:

@@ -31,13 +31,13 @@ def with_downs(dag: Dag, names: Iterable[str]) -> set[str]:
 
 
 def non_cleanup_dependents(state: RunState, node: str) -> frozenset[str]:
-    """The direct downstreams of a node that count their upstreams; clean-up nodes do not."""
+    """Return a node's direct dependents, except clean-up nodes, which do not count their upstreams in `unmet`."""
     downs = state.dag.dependents(node)
     return downs - state.cleanups.keys() if state.cleanups else downs
 
 
 def recount_upstreams(state: RunState, names: Iterable[str]) -> RunState:
-    """Return the state with `unmet`, `unsent` and the state of these nodes derived again from their upstreams.
+    """Return the run's state with these nodes' counts and states derived again from their upstreams.
 
     The nodes that may now be submitted are queued. If a node becomes settled or unsettled, its dependents follow.
     """
@@ -71,11 +71,11 @@ def _recount_node(dag: Dag, nodes: Mapping[str, NodeRecord], name: str, record: 
     entry = dag.entries[name]
     # A clean-up node runs even after a failure, so it is never blocked. The module `cleanup` sets its `unmet`.
     if entry.spec.always:
-        if record.state not in _DERIVED or record.declined:
+        if record.state not in _DERIVED or record.declined:  # it has begun, or its own `when=` has skipped it
             return record
         return record._replace(state=NodeState.WAITING if record.unmet else NodeState.READY)
     upstreams = [nodes[wire.up] for wire in entry.wires]
-    unmet = sum(not up.passed for up in upstreams)
+    unmet = sum(not up.passed for up in upstreams)  # passed: succeeded, skipped, or optional and failed
     unsent = sum(not up.passed and not up.submitted for up in upstreams)
     record = record._replace(unmet=unmet, unsent=unsent)
     if record.state not in _DERIVED:  # it has begun or ended, so its upstreams no longer set its state
@@ -83,6 +83,13 @@ def _recount_node(dag: Dag, nodes: Mapping[str, NodeRecord], name: str, record: 
     # A node that its own `when=` has skipped (`declined`) stays skipped, unless an upstream runs again.
     if record.declined and not unmet:
         return record
+    return _with_derived_state(record, entry, upstreams, nodes)
+
+
+def _with_derived_state(
+    record: NodeRecord, entry: Entry, upstreams: list[NodeRecord], nodes: Mapping[str, NodeRecord]
+) -> NodeRecord:
+    """Return the record of a node that has not begun as blocked, skipped, waiting or ready, by its upstreams."""
     why_blocked = _why_blocked(entry, nodes)
     # A void upstream has no result, because it was skipped, or is optional and has failed.
     why_skipped = lacks(entry, nodes) if any(up.void for up in upstreams) else ""
@@ -94,7 +101,7 @@ def _recount_node(dag: Dag, nodes: Mapping[str, NodeRecord], name: str, record: 
         return record._replace(state=NodeState.SKIPPED, why=why_skipped, declined=False)
     # A node that was blocked or skipped loses the reason for that.
     why = record.why if record.state in (NodeState.WAITING, NodeState.READY) else ""
-    return record._replace(state=NodeState.WAITING if unmet else NodeState.READY, why=why, declined=False)
+    return record._replace(state=NodeState.WAITING if record.unmet else NodeState.READY, why=why, declined=False)
 
 
 def _why_blocked(entry: Entry, nodes: Mapping[str, NodeRecord]) -> str:
