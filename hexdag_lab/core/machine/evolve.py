@@ -319,7 +319,7 @@ def _submitted_record(state: RunState, name: str, fence: int) -> NodeRecord:
     record = state.nodes[name]
     # Late reports about the last few submissions may still come, so keep how often each of them has begun.
     earlier_starts: tuple[int, ...] = ()
-    if record.fence:  # 0 before the first submission
+    if record.fence:  # with a fence of 0, the node was never submitted
         earlier_starts = (*record.earlier, record.begun)[-REMEMBERED:]
     return record._replace(
         submitted=True,

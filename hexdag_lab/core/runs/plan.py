@@ -7,7 +7,7 @@ node, the rule and the fix.
 A node is *at work* if it runs or is suspended. To *restart* a node is to interrupt that attempt and begin another. To
 *rerun* a node is to run it again after it has ended. Either way the node is *reopened*, and the work below it is
 outdated. A change's *handling* of a node is its `running=` and `finished=`. A change's `results` set a node's result,
-or discard it with None, as `run.rerun` does. Only `plan_results` plans those nodes, so the other steps skip them.
+or discard it with None, as `run.rerun` does. `plan_results` plans those nodes, so most other steps skip them.
 """
 
 from __future__ import annotations
@@ -288,7 +288,7 @@ class _Planner:
         losses = []  # each attempt whose work is lost, as (node, number of its submission)
         for name in self.restart | self.cancel | self.rerun:
             record = self.record_of(name)
-            if record and _has_started(record) and not _failed(record):
+            if record and _has_started(record) and not _failed(record):  # a failed node has no work to lose
                 losses.append((name, record.fence))
         return Plan(
             start=tuple(sorted(self.start)),

@@ -3,6 +3,7 @@
 To *submit* a node is to hand a `Task` for it to the *pool*, the run's workers. The pool runs `slots` attempts at once,
 and takes `lookahead` more, so that a free worker need not wait for the leader. A node may even be *chained*: submitted
 before its upstreams have finished, so that the pool passes their results on. `unmet` counts such upstreams.
+A *lease* is the lock that a node with `exclusive=` has to hold while it runs.
 
 Each submission of a node has a higher number, its *fence*. A report counts only for the latest fence of a node that is
 still in the graph. Any other report changes nothing. Submissions that relied on a failed attempt are taken back.
@@ -171,7 +172,7 @@ def _take_portion(step: Step, room: int, remaining_budget: Purse | None, last_wa
     state = step.state
     portion = _Portion(fences={}, cache_keys={}, cache_misses={}, leases={}, taken=_NOTHING_TAKEN)
     queue = CandidateQueue(state, last_wave)
-    held_nodes = HeldNodes(state)
+    held_nodes = HeldNodes(state)  # they wait for an agent, an approved change, or a person's permission to spend
     while len(portion.fences) < room and (head := queue.head()) is not None:
         name, lane = head
         is_duplicate = name in portion.fences or name in portion.cache_keys  # a node may have been queued twice
