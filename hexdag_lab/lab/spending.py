@@ -49,6 +49,6 @@ class SpendingAnswers:
 
     def _asking(self, state: RunState) -> list[str]:
         asking = [name for name, hold in open_holds(state).items() if not hold.stopped_by]
-        if not asking or proposal_rules.may_steer(state, self._by) is not None:
+        if not asking or proposal_rules.refusal_to_steer(state, self._by) is not None:
             return []
         return [name for name in asking if self._node in (None, name) or self._node in state.dag.below(name)]

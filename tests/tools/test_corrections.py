@@ -13,7 +13,7 @@ from pydantic import AfterValidator, Field
 import hexdag_lab as hx
 from hexdag_lab.agent_tools.toolbox import Toolbox
 from hexdag_lab.core.machine import messages as ms
-from hexdag_lab.core.machine.proposals.signatures import refused
+from hexdag_lab.core.machine.proposals.signatures import why_invalid
 from hexdag_lab.core.runs.correction import Correction
 from hexdag_lab.testing.endpoint import ScriptedEndpoint, ToolCall
 from hexdag_lab.views.web.api import state_of
@@ -180,9 +180,9 @@ def test_the_values_are_signed_and_kept_from_those_who_do_not_vote(lab, book):
     result(run)
     ballot = call.run_state.proposals[call.id].cast()[ME]
     sent = ms.CastBallot(0, call.id, ME, ballot.choice, via=ballot.via, proof=ballot.proof, arguments=ballot.arguments)
-    assert refused(before, sent, ballot.at) is None
+    assert why_invalid(before, sent, ballot.at) is None
     for other in ("", '{"amount": 1}'):
-        assert refused(before, replace(sent, arguments=other), ballot.at).rule == "signed-edited"
+        assert why_invalid(before, replace(sent, arguments=other), ballot.at).rule == "signed-edited"
     assert run.actions[0].approved_by == (ME,)
     assert "of-ann" not in json.dumps([Toolbox(lab, "bot").proposal(call.id), str(run.story("work"))])
     run.report(f"{book}.html")

@@ -308,7 +308,7 @@ def _try_out(step: Step, m: ms.TryOut) -> None:
 
 
 def _pause(step: Step, m: ms.Pause) -> None:
-    refused = proposals.may_steer(step.state, m.by) or proposals.at_rest(step.state)
+    refused = proposals.refusal_to_steer(step.state, m.by) or proposals.at_rest(step.state)
     state = step.state
     # A pause for money lets a queue's cases go on, and may end at midnight. A person's pause does neither.
     may_go_on = state.short is not None and (state.day is not None or state.queue is not None)
@@ -318,7 +318,7 @@ def _pause(step: Step, m: ms.Pause) -> None:
 
 
 def _resume(step: Step, m: ms.Resume) -> None:
-    refused = proposals.may_steer(step.state, m.by) or proposals.at_rest(step.state)
+    refused = proposals.refusal_to_steer(step.state, m.by) or proposals.at_rest(step.state)
     if refused is None and step.state.status is RunStatus.PAUSED:
         step.emit(ev.RunResumed, by=m.by)
     if refused is None and (
@@ -330,7 +330,7 @@ def _resume(step: Step, m: ms.Resume) -> None:
 
 def _stop_node(step: Step, m: ms.StopNode) -> None:
     """Stops a node from spending more, and withdraws its attempt and those submitted downstream of it."""
-    refused: Refused | None = proposals.may_steer(step.state, m.by)
+    refused: Refused | None = proposals.refusal_to_steer(step.state, m.by)
     if refused is None and is_stage(step.state, m.node):
         text = f"{m.node} is a stage of a queue, and cannot be stopped by itself"
         refused = Refused(text, rule="queue", fix="pause the queue, or cancel some of its cases")
@@ -345,7 +345,7 @@ def _stop_node(step: Step, m: ms.StopNode) -> None:
 
 
 def _allow_spending(step: Step, m: ms.AllowSpending) -> None:
-    refused = proposals.may_steer(step.state, m.by)
+    refused = proposals.refusal_to_steer(step.state, m.by)
     held = tuple(name for name in m.nodes if name in step.state.ledger.holds)
     if refused is None and held and not step.state.resting:
         step.emit(ev.SpendingAllowed, nodes=held, by=m.by)
@@ -353,7 +353,7 @@ def _allow_spending(step: Step, m: ms.AllowSpending) -> None:
 
 
 def _expect_spending(step: Step, m: ms.ExpectSpending) -> None:
-    refused = proposals.may_steer(step.state, m.by)
+    refused = proposals.refusal_to_steer(step.state, m.by)
     if refused is None and m.prices != step.state.ledger.earlier_prices and not step.state.finished:
         step.emit(ev.SpendingExpected, prices=m.prices, by=m.by)
     step.reply(refused or True)
@@ -362,7 +362,7 @@ def _expect_spending(step: Step, m: ms.ExpectSpending) -> None:
 def _finish(step: Step, m: ms.Finish) -> None:
     """Closes a resting run or an idle queue for good, and ends its studies."""
     state = step.state
-    refused: Refused | None = proposals.may_steer(state, m.by)
+    refused: Refused | None = proposals.refusal_to_steer(state, m.by)
     if refused is None and m.by == state.owner and run_control.is_idle_queue(state):
         run_control.end_run(step, m.by, RunStatus.SUCCEEDED, "the queue was finished")
     elif refused is None and not state.resting:

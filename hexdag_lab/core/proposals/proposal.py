@@ -639,20 +639,25 @@ def vote_on_larger_effect(proposal: Proposal, change: Changeset, effect: Effect)
     """
     voted_effect = proposal.effect
     assert voted_effect is not None
-    effect_without_figures = replace(effect, lost=0.0, estimate=None)
+    effect_without_figures = replace(effect, lost=0.0, estimate=None)  # with no loss and no cost, it exceeds nothing
     # A study's proposal (it has `evidence`) has no deadline, and the run goes on meanwhile. So larger figures are no
-    # reason for a new vote, as long as the voters were shown all that now happens to each node.
+    # reason for a new vote, as long as the voters were shown what now happens to each node, such as "restart".
     if proposal.evidence is not None and effect.verbs().items() <= voted_effect.verbs().items():
         effect = effect_without_figures
 
     approvals = [ballot for ballot in proposal.ballots if ballot.choice is Choice.APPROVE and ballot.present]
-    if all(ballot.most_lost is None and ballot.most_cost is None for ballot in approvals):
+    has_own_limits = any(ballot.most_lost is not None or ballot.most_cost is not None for ballot in approvals)
+    if not has_own_limits:
         why = objection((proposal.changeset, voted_effect), (change, effect))
         return NewVote(why) if why else None
-
-    # Some voters have limits of their own. Another change concerns everybody, but the figures are compared per voter.
+    # Everybody votes again if the change itself differs. Only the figures are compared voter by voter.
     if why := objection((proposal.changeset, voted_effect), (change, effect_without_figures)):
         return NewVote(why)
+    return _vote_beyond_own_limits(approvals, voted_effect, effect)
+
+
+def _vote_beyond_own_limits(approvals: list[Ballot], voted_effect: Effect, effect: Effect) -> NewVote | None:
+    """Return a new vote for the voters whose yes does not cover `effect`; None if every yes covers it."""
     reasons = {ballot.voter: why for ballot in approvals if (why := _why_not_covered(ballot, voted_effect, effect))}
     if not reasons:
         return None

@@ -11,7 +11,7 @@ from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.model_calls.cost_guard import node_prices
-from hexdag_lab.core.machine.proposals.proposals import may_steer
+from hexdag_lab.core.machine.proposals.proposals import refusal_to_steer
 from hexdag_lab.lab.connection.connection import Connection
 
 _followed = WeakKeyDictionary[Connection, list[str]]()  #: the runs of each lab that have followed cells, in order
@@ -27,5 +27,5 @@ def pass_on_prices(connection: Connection, run_id: str) -> None:
             state = connection.feed(other).state
             prices |= node_prices(state.ledger, set(state.dag))
     owner = connection.owner.id
-    if prices and may_steer(connection.feed(run_id).state, owner) is None:
+    if prices and refusal_to_steer(connection.feed(run_id).state, owner) is None:
         connection.command(run_id, ms.ExpectSpending(time.time(), owner, FrozenDict(prices)))

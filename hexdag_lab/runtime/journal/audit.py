@@ -34,7 +34,7 @@ from hexdag_lab.core.machine.proposals.apply_proposal import deciders, keeps_bal
 from hexdag_lab.core.machine.proposals.new_code import rebased_with_code, with_late_nodes
 from hexdag_lab.core.machine.proposals.param_merging import with_merged_params
 from hexdag_lab.core.machine.proposals.renewal import is_copy
-from hexdag_lab.core.machine.proposals.signatures import Signable, refused
+from hexdag_lab.core.machine.proposals.signatures import Signable, why_invalid
 from hexdag_lab.core.machine.queues.table import queue_of
 from hexdag_lab.core.machine.queues.verdicts import due_outcome
 from hexdag_lab.core.machine.state import RunState
@@ -626,7 +626,7 @@ class _Audit:
             self.wrong(seq, f"{what}: {m.by} is not a member of this run")
             return "not a member"
         proof = m.proof
-        why = refused(self.state, m, at)
+        why = why_invalid(self.state, m, at)
         if proof is not None and not good(proof):
             self.wrong(seq, f"{what}: the signature does not match the signed text")
         elif proof is not None and not is_canonical(proof.text):

@@ -12,7 +12,7 @@ from typing import Any
 
 from hexdag_lab.core.base.safe_text import safe, safe_line
 from hexdag_lab.core.base.wording import short_cost, shortened, spell_cost
-from hexdag_lab.core.machine.proposals.proposals import may_steer
+from hexdag_lab.core.machine.proposals.proposals import refusal_to_steer
 from hexdag_lab.core.machine.queues.ratings import may_rate
 from hexdag_lab.core.machine.queues.retries import refusal_to_retry
 from hexdag_lab.core.machine.queues.table import queue_of
@@ -288,7 +288,7 @@ def opened_case(case: Case) -> OpenedItem:
             "place": safe_line(case.status) if case.behind or case.received_by else "",
             "is_received": case.received_by is not None,
             # An archived case looks like any other, and a click says why it is too late.
-            "may_steer": viewer is None or may_steer(state, viewer) is None,
+            "may_steer": viewer is None or refusal_to_steer(state, viewer) is None,
             "may_rate": viewer is None or may_rate(state, viewer),
             "can_retry": case.state == "failed" or refusal_to_retry(case._run, row) is None,
             "thread": group_thread(CaseList(case._run, case._reader), case.group) if case.group else None,

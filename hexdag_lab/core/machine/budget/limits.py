@@ -91,6 +91,6 @@ def wanted(state: RunState) -> Budget:
     return Budget(None, cost, nodes)
 
 
-def changed(used: Budget, more: Fraction, nodes: int) -> Budget:
+def plus_change(used: Budget, more: Fraction, nodes: int) -> Budget:
     """These amounts, plus what a change adds and minus what it removes."""
     return Budget(used.seconds, max(Fraction(0), (used.cost or 0) + more), max(0, (used.nodes or 0) + nodes))

@@ -38,7 +38,7 @@ def start_test(step: Step, m: ms.TryOut) -> None:
         return step.reply(Refused(f"{state.run} is a run, and has no past cases", rule="queue", fix="use p.try_out()"))
     if m.cases is None or m.cases < 0 or (m.budget or FREE) < 0 or m.plan is not None or not m.sample:
         return step.reply(Refused("cases and budget must be 0 or more", rule="queue", fix="use p.test(cases=30)"))
-    if refused := refusal_to_try(state, m, step.at) or signatures.refused(state, m, step.at):
+    if refused := refusal_to_try(state, m, step.at) or signatures.why_invalid(state, m, step.at):
         return step.reply(refused)
     stop_needless(step)
     test = _valid_test(state, m.proposal)

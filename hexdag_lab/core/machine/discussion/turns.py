@@ -63,7 +63,7 @@ def ask_late_planner(step: Step, seat: Seat) -> None:
 
 
 def tell(step: Step, m: ms.TellAgent) -> None:
-    refused = _why_not_told(step.state, m) or signatures.refused(step.state, m, step.at)
+    refused = _why_not_told(step.state, m) or signatures.why_invalid(step.state, m, step.at)
     if refused is not None:
         return step.reply(refused)
     replaces = _unfinished_proposal(step.state, m.agent)

@@ -5,7 +5,9 @@ effect is computed again when the proposal is applied. If it is larger than what
 vote. An approved proposal can also wait for a node or for the current wave.
 
 To *rebase* a change is to fit it to the latest version, as in git. The *pool* is the workers with their queue. A node
-is *submitted ahead* if the pool has it before it can start; the pool then starts it without asking again.
+is *submitted ahead* if the pool has it before it can start; the pool then starts it without asking again. A *reload*
+is a change that gives new code to all nodes of a function. The *electorate* is the voters, with the facts that the
+policy uses, as they were when the vote opened.
 """
 
 from __future__ import annotations
@@ -26,9 +28,9 @@ from hexdag_lab.core.machine.queues.case_gate import why_person_decides
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.machine.steps.passes import may_be_outdated
-from hexdag_lab.core.machine.studies.opening import take_over
-from hexdag_lab.core.machine.studies.requests import pass_on_review
-from hexdag_lab.core.machine.trials.trials import use_results
+from hexdag_lab.core.machine.studies.opening import reuse_study_results
+from hexdag_lab.core.machine.studies.requests import inform_study
+from hexdag_lab.core.machine.trials.trials import reuse_trial_results
 from hexdag_lab.core.proposals.proposal import Check, Effect, NewVote, Proposal, ProposalState, vote_on_larger_effect
 from hexdag_lab.core.runs.inputs import readers
 from hexdag_lab.core.runs.run import SETTLED, NodeState, RunStatus
@@ -38,7 +40,7 @@ from hexdag_lab.core.votes.policies.people import opinion_of
 from hexdag_lab.core.votes.policy import Electorate, Policy, Verdict
 
 from .checks import CHECKS, examine
-from .conflicts import cause_of, next_step, rival_of, taken_subgraph
+from .conflicts import cause_of, conflict_over_subgraph_name, next_step, rival_of
 from .electorate import acting_tasks
 from .generated_names import free_names
 from .impact import busy, discards_unforeseen_work
@@ -78,8 +80,9 @@ def approve(step: Step, proposal: Proposal, why: str) -> None:
     held_nodes: tuple[str, ...] = ()
     if awaited_nodes:
         change = proposal.changeset
-        # `handling` has the nodes with `running=` or `finished=`. They may start: the change says what happens then.
-        held_nodes = tuple(name for name in change.touches if name in step.state.dag and name not in change.handling)
+        existing_nodes = [name for name in change.touches if name in step.state.dag]
+        # A node may start if the change says how to handle it once it has begun, as with `running="restart"`.
+        held_nodes = tuple(name for name in existing_nodes if name not in change.handling)
     by = voters(proposal)
     step.emit(ev.ProposalApproved, proposal=proposal.id, why=why, by=by, waits=awaited_nodes, holds=held_nodes)
     if held_nodes:
@@ -102,8 +105,8 @@ def _is_queued_in_pool(state: RunState, name: str) -> bool:
 
 def still_awaited_nodes(state: RunState, proposal: Proposal) -> tuple[str, ...]:
     """Return the nodes that an approved proposal still waits for; without any, it can be applied."""
-    # A tool's call waits for its node, if that node has got new code or inputs and has not repeated the call so far.
-    # The node may never repeat it, and the state APPLIED would promise that the call runs.
+    # Say a node has asked to call a tool, and has since got new code or inputs. The node starts again, and may not want
+    # that call any more. APPLIED would promise that the call runs, so the proposal waits until the node asks again.
     if proposal.call is not None and may_be_outdated(state, proposal.id):
         return (proposal.call.node,)
     # A node that waits for this very proposal does not count, or the two would wait for each other for ever.
@@ -160,15 +163,18 @@ def rebase_proposal(step: Step, proposal: Proposal, by: str) -> Changeset | None
     rebased = merged_change.rebase(step.state.dag)
     if isinstance(rebased, Conflict):
         end_in_conflict(step, proposal, rebased, by)
-    elif (name_conflict := taken_subgraph(step.state, rebased)) is not None:
+        return None
+    if (name_conflict := conflict_over_subgraph_name(step.state, rebased)) is not None:
         end_in_conflict(step, proposal, name_conflict, by)
-    elif rebased.empty:
+        return None
+    if rebased.empty:
         end(step, ev.ProposalSuperseded, proposal.id, "already applied", by)
-    elif why := _describe_update(step.state.version, proposal.changeset, reloaded_change, merged_change):
-        _restart_vote(step, proposal, rebased, why, is_merged=True)
-    else:
-        return rebased
-    return None
+        return None
+    unseen_update = _describe_update(step.state.version, proposal.changeset, reloaded_change, merged_change)
+    if unseen_update:
+        _restart_vote(step, proposal, rebased, why=unseen_update, is_merged=True)
+        return None
+    return rebased
 
 
 def _describe_update(
@@ -177,7 +183,9 @@ def _describe_update(
     """Say which code or parameters a change has taken over from `version`; empty if it has taken none."""
     # Reloading and merging each return the very same object if they have nothing to bring in.
     if reloaded_change is not voted_change:
-        return f"it now has the {'nodes' if reloaded_change.reloads else 'reloaded code'} of v{version}"
+        if reloaded_change.reloads:  # a reload keeps its own code, and takes over only the present state of its nodes
+            return f"it now has the nodes of v{version}"
+        return f"it now has the reloaded code of v{version}"
     if merged_change is not voted_change:
         names = [name for name in merged_change.changed if merged_change.nodes[name] != voted_change.nodes[name]]
         return f"v{version} has other parameters for {', '.join(names)}, and it keeps them"
@@ -204,19 +212,18 @@ def apply_change(step: Step, id_: str, by: str) -> None:
         return None
     proposal = step.state.proposals[id_]
 
-    # `approved_change` is what the ballots cover. They still hold if the rebase only drops parts that the run has.
-    approved_change = proposal.changeset
-    if keeps_ballots(step.state, rebased, approved_change):
-        approved_change = rebased
-    # A reload gives a function new code. Its ballots also cover the function's nodes that were added during the vote.
+    # From here on, `rebased` is what would be applied, and `proposal.changeset` is what the ballots cover. The ballots
+    # also cover a rebase that only drops what the run already has. `_needed_new_vote` compares the two in the end.
+    if keeps_ballots(step.state, rebased, proposal.changeset):
+        proposal = replace(proposal, changeset=rebased)
+    # A reload also takes in the nodes of its function that were added during the vote. The ballots cover those too.
     if rebased.reloads:
         widened_change = with_late_nodes(step.state, rebased, proposal)
         if isinstance(widened_change, Conflict):
-            return end_in_conflict(step, replace(proposal, changeset=approved_change), widened_change, by)
-        if rebased.digest == approved_change.digest:  # any other difference has to remain, and cause a new vote
-            approved_change = widened_change
+            return end_in_conflict(step, proposal, widened_change, by)
+        if rebased.digest == proposal.changeset.digest:
+            proposal = replace(proposal, changeset=widened_change)
         rebased = widened_change
-    proposal = replace(proposal, changeset=approved_change)
 
     effect, checks = examine(step.state, rebased, id_, step.at, proposal)
     failed_checks = [check for check in checks if not check.ok]
@@ -253,21 +260,25 @@ def _restart_vote(
 def _needed_new_vote(step: Step, proposal: Proposal, rebased: Changeset, effect: Effect) -> NewVote | None:
     """Return the vote that an approved change needs, now that it has `effect`; None if its approval stands."""
     assert proposal.electorate is not None
-    is_same_change = rebased.digest == proposal.changeset.digest
+    is_same_change = rebased.digest == proposal.changeset.digest  # else see `vote_on_larger_effect`, below
     if is_same_change and discards_unforeseen_work(step.state, proposal, effect.losses):
         return NewVote("it now throws away other work than was voted on")
     if why := _why_ballots_fall_short(step, proposal, rebased, effect):
         return NewVote(why)
-    # The voters on a person's note to a node were told that the node, and those below it, may have to run again. So
-    # more lost work is no reason for a new vote, as long as the cost has not risen.
-    is_loss_foreseen = bool(rebased.noted) and effect.cost <= proposal.electorate.cost
+    # If the change sends a note to a node at work, the voters were told that this node, and those below it, may have to
+    # run again. So more lost work is no reason for a new vote, as long as the cost has not risen.
+    sends_note = bool(rebased.noted)
+    is_loss_foreseen = sends_note and effect.cost <= proposal.electorate.cost
     if not is_loss_foreseen and (new_vote := vote_on_larger_effect(proposal, rebased, effect)):
         return new_vote
     return _vote_on_new_risk(step.state, proposal, effect)
 
 
 def _why_ballots_fall_short(step: Step, proposal: Proposal, rebased: Changeset, effect: Effect) -> str:
-    """Return which fact has changed so that the policy no longer accepts the same ballots; empty if none has."""
+    """Return why the ballots that were cast no longer satisfy the policy; empty if they still do.
+
+    Three facts may have changed since the vote opened. The policy is asked again with each fact that has changed.
+    """
     state, electorate = step.state, proposal.electorate
     assert electorate is not None
 
@@ -275,14 +286,14 @@ def _why_ballots_fall_short(step: Step, proposal: Proposal, rebased: Changeset, 
         opinion = opinion_of(policy, proposal.cast(), new_facts, step.at)
         return opinion.verdict in (Verdict.YES, Verdict.NONE)  # NONE: no rule applies, so none objects
 
-    # A policy may want a person from some cost on.
+    # The cost may have risen, and a policy such as `HumanApproval(above=10)` depends on the cost.
     if effect.cost > electorate.cost and not passes(state.policy_for(proposal), replace(electorate, cost=effect.cost)):
         return f"it now costs {float(effect.cost):g}, and for that the policy needs other votes"
     # A reload now also covers the nodes that were added during the vote, and those may have other owners.
     has_late_nodes = bool(rebased.reloads) and rebased.touches != electorate.touches
     if has_late_nodes and not passes(state.policy, replace(electorate, touches=rebased.touches)):
         return "it now reloads further nodes, and for those the policy needs other votes"
-    # Agents alone may change a queue only after a valid test on its past cases, and that test may be outdated by now.
+    # A queue's change may need a person by now, for example because its test on past cases has become outdated.
     why = why_person_decides(state, proposal)
     if why and not passes(state.policy, replace(electorate, needs_person=why)):
         return why
@@ -290,17 +301,19 @@ def _why_ballots_fall_short(step: Step, proposal: Proposal, rebased: Changeset, 
 
 
 def _vote_on_new_risk(state: RunState, proposal: Proposal, effect: Effect) -> NewVote | None:
-    """Return a new vote for the people, if an agent's change has a risk that it lacked when the vote opened."""
+    """Return a new vote among the human voters, if an agent's change has become risky since its vote opened."""
     old_electorate = proposal.electorate  # it lists the risks that the voters were shown
     assert old_electorate is not None
     new_electorate = with_rerun_risks(state, proposal, effect, old_electorate)
     people = tuple(seat.id for seat in old_electorate.seats if seat.human)
 
+    # The change would now repeat side effects, or drop a result that a person has set. No earlier yes covers that.
     repeated_nodes = [name for name in new_electorate.repeated if name not in old_electorate.repeated]
     if repeated_nodes:
         why = f"{', '.join(repeated_nodes)} would now run again, and has side effects or was set by hand"
         return NewVote(why, people)
-    # The other two risks only require that some person has approved.
+    # Any person's yes covers the other two risks: an agent that keeps making a node run again, and a task for an agent
+    # that can act without a vote.
     if any(ballot.choice is Choice.APPROVE for ballot in proposal.ballots_of_people):
         return None
     if new_electorate.often_rerun and not old_electorate.often_rerun:
@@ -338,7 +351,7 @@ def _commit_version(step: Step, proposal: Proposal, rebased: Changeset, effect: 
         by=by,
         version=version,
         lost=effect.lost,
-        effect=None if _affects_same_nodes(effect, proposal.effect) else effect,  # None: as the voters saw it
+        effect=None if _affects_same_nodes(effect, proposal.effect) else effect,  # recorded only if it has changed
     )
     _withdraw_obsolete_attempts(step, rebased, effect)
     step.emit(
@@ -352,16 +365,17 @@ def _commit_version(step: Step, proposal: Proposal, rebased: Changeset, effect: 
         rerun=effect.rerun,
         # If the change can make the run's objective worse, the new score will show which voters were right.
         scored=bool(proposal.ballots) and reaches_objective(step.state, rebased, effect),
-        refreshed=reruns_due_to_edits(step.state, rebased),
+        refreshed=reruns_due_to_edits(step.state, rebased),  # these nodes keep their recorded answers
         outdated=stale_restored_nodes(step.state, rebased),
-        # A queue's change gets a verdict on later cases. Old journals lack these two flags, and replay without them.
+        # A queue's new version gets a verdict from the cases that follow. Both flags are False in older journals.
         is_watched=is_queue,
         counts_groups=is_queue,
     )
     step.act(ef.Publish(version, rebased))
-    take_over(step, proposal)  # use the results that a study has already computed for the new nodes
-    pass_on_review(step, proposal.id)  # tell that study of the decision
-    use_results(step, proposal.id)  # likewise the results of a trial before the vote
+    # A study that has made the proposal, or a trial run before the vote, may have computed the new nodes already.
+    reuse_study_results(step, proposal)
+    inform_study(step, proposal.id)
+    reuse_trial_results(step, proposal.id)
     resume(step, proposal.id, ProposalState.APPLIED)
 
 
@@ -372,12 +386,13 @@ def _affects_same_nodes(effect: Effect, other: Effect) -> bool:
 def _withdraw_obsolete_attempts(step: Step, rebased: Changeset, effect: Effect) -> None:
     """Take back from the pool the attempts that the new version makes obsolete."""
     state = step.state
-    # The voters have agreed that these nodes lose their work. `VersionCommitted` records that.
+    # The voters have agreed that these nodes lose their work.
     discarded_nodes = [name for name in (*effect.restart, *effect.cancel, *effect.rerun) if name in state.nodes]
-    # The others were only submitted too early: the change alters them, or a node above them.
+    # Other nodes were merely submitted too early, because the change alters them or a node above them.
     early_nodes = _submitted_too_early(state, rebased)
     dependent_nodes = step.submitted_below([*discarded_nodes, *early_nodes, *rebased.results, *rebased.notes])
     withdrawn_nodes = sorted({*early_nodes, *dependent_nodes} - set(discarded_nodes))
+    # `recall` only tells the pool. Of the two groups, the discarded nodes are journaled later, by `VersionCommitted`.
     if withdrawn_nodes:
         step.recall(withdrawn_nodes)
         step.emit(ev.AttemptsWithdrawn, nodes=tuple(withdrawn_nodes), why=f"changed in v{state.version + 1}")
@@ -389,12 +404,14 @@ def _submitted_too_early(state: RunState, change: Changeset) -> set[str]:
     nodes = state.nodes
     rewired_nodes = {down for _, down in change.edges if down in nodes}
     input_readers = readers(state.dag, state.inputs, change)
-    # A submitted map has been told which items it may leave out, and a change of its notes outdates that list.
-    noted_maps = [name for name in change.notes if name in nodes and state.dag.nodes[name].each is not None]
-    altered_nodes = {*rewired_nodes, *change.nodes, *change.results, *input_readers, *noted_maps}
+    # A map (it has `each`) is submitted with its finished items. They no longer count if people's notes to it change.
+    maps_with_new_notes = [name for name in change.notes if name in nodes and state.dag.nodes[name].each is not None]
+    altered_nodes = {*rewired_nodes, *change.nodes, *change.results, *input_readers, *maps_with_new_notes}
     queued_nodes = {name for name in altered_nodes if name in nodes and _is_queued_in_pool(state, name)}
-    # The pool may start a node before the lab has accepted its inputs (`unmet`). A rewired node may lose such an input.
-    return queued_nodes | {name for name in rewired_nodes if nodes[name].submitted and nodes[name].unmet}
+    # The pool passes results on by itself, so a node may even be running while the lab still counts its upstreams as
+    # unfinished (`unmet`). If such a node is rewired, it may be working on an input that it no longer has.
+    unconfirmed_nodes = {name for name in rewired_nodes if nodes[name].submitted and nodes[name].unmet}
+    return queued_nodes | unconfirmed_nodes
 
 
 def end_in_conflict(step: Step, proposal: Proposal, clash: Conflict, by: str) -> None:

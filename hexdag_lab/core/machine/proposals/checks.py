@@ -21,7 +21,7 @@ from hexdag_lab.core.dag.renaming import nameless_digest
 from hexdag_lab.core.dag.stages import split_graph
 from hexdag_lab.core.dag.tasks import TEXT, is_task, problem_with, task
 from hexdag_lab.core.machine.budget.item_limit import refusal_of_maps
-from hexdag_lab.core.machine.budget.limits import changed, counts_dollars, wanted
+from hexdag_lab.core.machine.budget.limits import counts_dollars, plus_change, wanted
 from hexdag_lab.core.machine.execution.attempts import NOTHING, capable, cut_off
 from hexdag_lab.core.machine.queues.graph_rules import graph_problem
 from hexdag_lab.core.machine.queues.table import graph_of, queue_of
@@ -124,15 +124,19 @@ def _missing_input(spec: NodeSpec, param: str) -> Check:
 def _capability_checks(state: RunState, rebased: Changeset) -> list[Check]:
     """Return a failed check for each new node that no worker can run, or else one passed check.
 
-    A node passes if it asks for a region of workers that is only unreachable at present, because the run waits for it.
+    A node may ask for a region, which is a named group of workers. It passes even while the connection to that region
+    is lost, because the run waits for the region to come back.
     """
     failures = []
     for name, spec in rebased.new_specs.items():
-        if not capable(state, spec.requires) and cut_off(state, spec.requires) is None:
-            requirements = sorted(spec.requires)
-            text = f"{name} needs {', '.join(requirements)}, and no worker has it"
-            fix = f"start one, or open the lab with capabilities={requirements}"
-            failures.append(Check("capability", False, text, name, fix))
+        if capable(state, spec.requires):  # some worker has all that the node requires
+            continue
+        if cut_off(state, spec.requires) is not None:  # the node's region is unreachable at present
+            continue
+        requirements = sorted(spec.requires)
+        text = f"{name} needs {', '.join(requirements)}, and no worker has it"
+        fix = f"start one, or open the lab with capabilities={requirements}"
+        failures.append(Check("capability", False, text, name, fix))
     return failures or [Check("capability", True, "workers can run it")]
 
 
@@ -344,15 +348,16 @@ def _budget_checks(
     limits = state.budget
     if limits is None:
         return []
-    # A map whose cost for one item is above the budget for one item could run nothing.
+    # A budget may limit the cost of one item. A map whose items each cost more than that could run none of them.
     if state.queue is None and (refusal := refusal_of_maps(limits, rebased.new_specs.values())):
         return [Check("budget", False, refusal.message, "", refusal.fix)]
 
     added_specs, spared_specs = added_and_spared_specs(state, rebased, change_plan)
     extra_cost = _total_cost(added_specs) - _total_cost(spared_specs)
     extra_nodes = len(rebased.added) - sum(_has_not_begun(state, name) for name in rebased.removed)
-    need_without_change = wanted(state)
-    excess = changed(need_without_change, extra_cost, extra_nodes).beyond(limits)
+    need_without_change = wanted(state)  # what the run will have used once its remaining nodes have run
+    need_with_change = plus_change(need_without_change, extra_cost, extra_nodes)
+    excess = need_with_change.beyond(limits)
     # A change fails only on a limit to which it adds. Time is an estimate, and is checked only before the vote.
     shortfall = Budget(
         seconds=_seconds_over_limit(state, limits, effect, at) if is_before_vote else None,

@@ -37,7 +37,7 @@ def conflict_over_reused_name(state: RunState, proposal: Proposal) -> Conflict |
     return None
 
 
-def taken_subgraph(state: RunState, rebased: Changeset) -> Conflict | None:
+def conflict_over_subgraph_name(state: RunState, rebased: Changeset) -> Conflict | None:
     """Return the conflict of a change whose subgraph has a name that another one has got meanwhile."""
     if not rebased.subgraphs or not (checks := subgraph_checks(state, rebased)):
         return None

@@ -32,12 +32,14 @@ from .outcomes import trust_now
 def plain_electorate(state: RunState, proposal: Proposal) -> Electorate:
     """Return the voters on a proposal, without the facts that depend on its kind.
 
-    All members vote, except observers, the proposer, the agents of a proposing study, and an agent that gets a note.
+    All members vote, except observers and those whom the proposal concerns: the proposer, the agents of a study that
+    has made the proposal, and the agent of a node to which the proposal sends a person's note.
     """
     proposer = proposing_member(state, proposal)
     excluded_ids = {proposer, *agents_of_study(state, proposal), *_readers_of_note(state, proposal)}
     members = [seat for _, seat in sorted(state.seats.items())]
     seats = tuple(seat for seat in members if seat.role is not Role.OBSERVER and seat.id not in excluded_ids)
+    # Some policies learn the weight of each voter from how often that voter was right.
     earned_trust = trust_now(state).earned(seats) if state.policy.learns() else Earned()
     return Electorate(
         seats,
@@ -60,13 +62,14 @@ def _readers_of_note(state: RunState, proposal: Proposal) -> list[str]:
 def proposing_member(state: RunState, proposal: Proposal) -> str:
     """Return the member who may not vote on a proposal because it is their own; empty if there is none.
 
-    That is `proposal.by`, with one exception. The lab files the fixes of `hx.check`, and the proposals of nodes without
-    an agent, under the name "executor". A user's agent that happens to have this name has not written them.
+    That is `proposal.by`, except after a clash of names. The lab uses the name "executor" for proposals that no member
+    has made: those of a node without an agent, and the fixes of `hx.check`. If a user calls an agent "executor" too,
+    that agent may still vote on such proposals.
     """
     seat = state.seats.get(proposal.by)
-    is_users_executor = proposal.by == EXECUTOR and seat is not None and not seat.is_built_in
+    has_name_clash = proposal.by == EXECUTOR and seat is not None and not seat.is_built_in
     is_from_node_or_fix = bool(proposal.node or proposal.fix)
-    if not (is_users_executor and is_from_node_or_fix):
+    if not (has_name_clash and is_from_node_or_fix):
         return proposal.by
     # The user's agent is the author only if the proposing node is assigned to it.
     spec = state.dag.nodes.get(proposal.node or "")
@@ -108,7 +111,7 @@ def electorate_of_change(state: RunState, proposal: Proposal) -> Electorate:
         additive=_only_adds_nodes(proposal.changeset),
         touches=proposal.changeset.touches,
         risky=risky_nodes,
-        # These two are parts of `risky`, and let the voters read which risk a node has.
+        # `new_prompts` and `acting_tasks` are subsets of `risky`. They tell the voters why a node is risky.
         new_prompts=tuple(name for name in risky_nodes if _gets_only_prompts(state, proposal, name)),
         acting_tasks=acting_tasks(state, proposal),
         measured=study_evidence is not None,
@@ -118,7 +121,7 @@ def electorate_of_change(state: RunState, proposal: Proposal) -> Electorate:
         electorate = with_rerun_risks(state, proposal, effect, electorate)
     if state.queue is not None:
         electorate = _for_queue(state, proposal, electorate)
-    if study_evidence is not None:  # it needs the vote of a person who has not written a part of it
+    if study_evidence is not None:  # people who have contributed to a study should not decide on it
         electorate = _with_authors(state, electorate, study_evidence.authors)
     return electorate
 
@@ -203,13 +206,13 @@ def _nodes_needing_person(state: RunState, proposal: Proposal) -> tuple[str, ...
     risky_operations = {name: operation for name, operation in state.operations.items() if operation.risk == HIGH}
     risky_nodes = set()
     for name, spec in proposal.changeset.new_specs.items():
-        is_source_text = is_text(spec)  # the node's code was sent as text
+        is_source_text = is_text(spec)  # the agent has sent the node's code as source text
         is_risky_operation = operation_of(risky_operations, spec) is not None
-        # An agent that writes a new prompt has read strangers' text, which may have steered it.
+        # A new prompt may come from a prompt injection, since its author has read text from outsiders.
         if is_source_text or is_risky_operation or spec.code.has_new_prompt:
             risky_nodes.add(name)
-    risky_nodes.update(acting_tasks(state, proposal))
-    # Side effects must not be repeated unseen, whether the change asks for that, or a planner's change may cause it.
+    risky_nodes.update(acting_tasks(state, proposal))  # tasks for agents that can act without a vote
+    # Only a person may allow side effects to be repeated. A change can ask for that, and a planner's can also imply it.
     risky_nodes.update(proposal.changeset.repeats_actions)
     if proposer is not None and proposer.plans:
         risky_nodes.update(_repeated_effects(state, proposal))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 from dataclasses import replace as _replace
+from functools import partial
 from typing import Any
 
 from hexdag_lab.core.base.frozen import FrozenDict
@@ -30,7 +31,8 @@ def proposal_made(state: RunState, event: ev.ProposalMade) -> RunState:
     proposal = event.proposal
     state = signature_used(state, proposal.by, proposal.proof)  # so that nobody can use the signature again
     if proposal.changes_graph:
-        # The state shows an agent's latest failure to propose. This proposal clears that, unless a cap has stopped it.
+        # The user is told why an agent has last failed to propose. A new proposal clears that failure, but counts as
+        # a failure itself if the agent has reached a cap, which is one of its limits in `hx.Caps`.
         state = without_failure(state, proposal.by, "propose")
         if why := _why_caps_stop_agent(state, proposal):
             state = with_failure(state, proposal.by, AgentFailure("propose", why))
@@ -43,20 +45,24 @@ def proposal_made(state: RunState, event: ev.ProposalMade) -> RunState:
 
 
 def _with_index_entries(state: RunState, proposal: Proposal) -> RunState:
-    """Return the state with a new proposal in the indexes that save a search through all proposals."""
-    if proposal.call is not None:
+    """Return the state with a new proposal in the indexes that save a search through all proposals.
+
+    `timed` has the proposals that may have a deadline, which each tick of the clock looks at. `numbered` finds the
+    proposals of a node by the prefix of their ids. `arrivals` numbers the proposals in the order in which they came.
+    """
+    if proposal.call is not None:  # calls of tools have an index of their own
         state = state._replace(tools=state.tools.with_call(proposal))
-        # Each tick of the clock looks at `timed`, and a thousand calls of tools may wait without a deadline.
+        # A thousand calls may wait without a deadline, so those stay out of `timed`.
         if proposal.electorate is not None and deadline_of(state.policy_for(proposal), proposal.electorate) is None:
             return state
         return state._replace(timed=state.timed | {proposal.id})
-    if match := _NUMBERED.fullmatch(proposal.id):  # an id such as "search-3" is listed under "search"
+    if match := _NUMBERED.fullmatch(proposal.id):  # "run-1/search-3" is listed under "run-1/search"
         prefix, number = match.groups()
         siblings = (*state.numbered.get(prefix, ()), (int(number), proposal.id))
         state = state._replace(numbered=state.numbered.set(prefix, siblings))
-    place = state.arrived + 1
-    arrivals = state.arrivals.set(proposal.id, place)
-    return state._replace(arrivals=arrivals, arrived=place, timed=state.timed | {proposal.id})
+    arrival_number = state.arrived + 1
+    arrivals = state.arrivals.set(proposal.id, arrival_number)
+    return state._replace(arrivals=arrivals, arrived=arrival_number, timed=state.timed | {proposal.id})
 
 
 def _why_caps_stop_agent(state: RunState, proposal: Proposal) -> str:
@@ -78,38 +84,45 @@ def _why_caps_stop_agent(state: RunState, proposal: Proposal) -> str:
     return ""
 
 
-def moved(to: ProposalState) -> Callable[[RunState, Any], RunState]:
-    """Builds the event handler that moves a proposal into the state `to`."""
+def _move_proposal(to: ProposalState, state: RunState, event: ev._Moved) -> RunState:
+    """Return the run's state after an event that moves a proposal into the state `to`, such as APPROVED or REJECTED."""
+    id_ = event.proposal
+    proposal = state.proposals[id_]
+    changes = {"state": to, "why": event.why, **_fields_set_by(event, proposal)}
+    if to in TERMINAL:
+        changes |= {"decided_at": event.at, "decided_by": event.by}
+    state = _with_proposal(state, id_, **changes)
 
-    def move(state: RunState, event: ev._Moved) -> RunState:
-        changes: dict[str, Any] = {"state": to, "why": event.why}
-        if to in TERMINAL:
-            changes |= {"decided_at": event.at, "decided_by": event.by}
-        match event:
-            case ev.ProposalApplied():
-                changes["version"] = event.version or None
-                state = state._replace(unapplied=tuple(id_ for id_ in state.unapplied if id_ != event.proposal))
-                if (
-                    effect := event.effect or state.proposals[event.proposal].effect
-                ) is not None and event.lost is not None:
-                    changes["effect"] = _replace(effect, lost=event.lost)
-            case ev.ProposalApproved():
-                changes |= {"approved": event.seq, "waits": event.waits, "holds": event.holds}
-                if state.proposals[event.proposal].changes_graph and event.proposal not in state.unapplied:
-                    state = state._replace(unapplied=(*state.unapplied, event.proposal))
-            case ev.ProposalRejected():
-                changes |= {"broken": event.broken, "broken_cases": event.broken_cases}
-            case ev.ProposalConflicted():
-                changes |= {"conflict": event.conflict, "other": event.other}
-            case ev.ProposalSuperseded():
-                changes["other"] = event.other
-        state = _with_proposal(state, event.proposal, **changes)
-        if to in TERMINAL:
-            state = state._replace(open=tuple(filter(event.proposal.__ne__, state.open)))
-            state = _with_credit(state._replace(timed=state.timed - {event.proposal}), event.proposal, event.at)
+    # `unapplied` lists each change of the graph from its first approval until it is applied.
+    if to is ProposalState.APPROVED and proposal.changes_graph and id_ not in state.unapplied:
+        state = state._replace(unapplied=(*state.unapplied, id_))
+    if to is ProposalState.APPLIED:
+        state = state._replace(unapplied=tuple(other for other in state.unapplied if other != id_))
+    if to not in TERMINAL:
         return state
+    other_open_ids = tuple(filter(id_.__ne__, state.open))
+    state = state._replace(open=other_open_ids, timed=state.timed - {id_})
+    return _with_credit(state, id_, event.at)  # agents that have voted on a tool's call earn trust by its outcome
 
-    return move
+
+def _fields_set_by(event: ev._Moved, proposal: Proposal) -> dict[str, Any]:
+    """Return the fields of a proposal that only this kind of event sets, with their new values."""
+    match event:
+        case ev.ProposalApplied():
+            fields: dict[str, Any] = {"version": event.version or None}  # only a change of the graph has a version
+            effect = event.effect or proposal.effect  # the event has an effect only if that has changed since the vote
+            if effect is not None and event.lost is not None:
+                fields["effect"] = _replace(effect, lost=event.lost)
+            return fields
+        case ev.ProposalApproved():
+            return {"approved": event.seq, "waits": event.waits, "holds": event.holds}
+        case ev.ProposalRejected():
+            return {"broken": event.broken, "broken_cases": event.broken_cases}
+        case ev.ProposalConflicted():
+            return {"conflict": event.conflict, "other": event.other}
+        case ev.ProposalSuperseded():
+            return {"other": event.other}
+    return {}
 
 
 def revised(state: RunState, event: ev.ProposalRevised) -> RunState:
@@ -307,14 +320,14 @@ def _with_proposal(run: RunState, id_: str, /, **changes: Any) -> RunState:
 
 PROPOSALS: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.ProposalMade: proposal_made,
-    ev.ProposalOpened: moved(ProposalState.OPEN),
-    ev.ProposalApproved: moved(ProposalState.APPROVED),
-    ev.ProposalApplied: moved(ProposalState.APPLIED),
-    ev.ProposalRejected: moved(ProposalState.REJECTED),
-    ev.ProposalExpired: moved(ProposalState.EXPIRED),
-    ev.ProposalWithdrawn: moved(ProposalState.WITHDRAWN),
-    ev.ProposalConflicted: moved(ProposalState.CONFLICTED),
-    ev.ProposalSuperseded: moved(ProposalState.SUPERSEDED),
+    ev.ProposalOpened: partial(_move_proposal, ProposalState.OPEN),
+    ev.ProposalApproved: partial(_move_proposal, ProposalState.APPROVED),
+    ev.ProposalApplied: partial(_move_proposal, ProposalState.APPLIED),
+    ev.ProposalRejected: partial(_move_proposal, ProposalState.REJECTED),
+    ev.ProposalExpired: partial(_move_proposal, ProposalState.EXPIRED),
+    ev.ProposalWithdrawn: partial(_move_proposal, ProposalState.WITHDRAWN),
+    ev.ProposalConflicted: partial(_move_proposal, ProposalState.CONFLICTED),
+    ev.ProposalSuperseded: partial(_move_proposal, ProposalState.SUPERSEDED),
     ev.ProposalRevised: revised,
     ev.ProposalRenamed: proposal_renamed,
     ev.BallotCast: ballot_cast,

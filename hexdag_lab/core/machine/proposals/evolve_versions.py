@@ -45,7 +45,8 @@ def version_committed(state: RunState, event: ev.VersionCommitted) -> RunState:
     records.remove_nodes()
     records.add_nodes()
     records.reopen(reopened_nodes)
-    records.reset_unfinished_nodes(reopened_nodes)
+    records.clear_failures_of_changed_nodes(reopened_nodes)
+    records.restart_maps_with_new_notes()
     records.set_outcomes()
     records.mark_stale(_reasons_for_staleness(state, dag, event, reopened_nodes))
 
@@ -80,9 +81,10 @@ class _NodeRecords:
     def add_nodes(self) -> None:
         """Create the records of the nodes that the change adds."""
         for name in self.event.changeset.added:
-            # A name that comes back keeps its fence, or a late report of the old node could count for the new one.
-            old = self.gone.get(name) or NodeRecord(fence=self.old_state.fence)
-            record = NodeRecord(version=self.event.version, fence=old.fence, begun=old.begun, earlier=old.earlier)
+            # If a removed node had this name, the new node continues its fence and its counts of executions (`begun`,
+            # `earlier`). Otherwise, a late report of the removed node could count for the new one.
+            prior = self.gone.get(name) or NodeRecord(fence=self.old_state.fence)
+            record = NodeRecord(version=self.event.version, fence=prior.fence, begun=prior.begun, earlier=prior.earlier)
             self.nodes = self.nodes.set(name, record)
             self.unsettled_count += 1
             if name in self.gone:
@@ -94,29 +96,38 @@ class _NodeRecords:
             record = self.nodes[name]
             self.submitted_count -= record.submitted
             self.unsettled_count += record.state in SETTLED
-            # A node that is asked to run again with the same code and inputs must not get its cached result back.
+            # In a plain rerun, somebody asks for the same code on the same inputs again. The cache must not answer it.
             is_requested = name in self.event.changeset.results
-            is_asked = is_requested and not record.why_stale and not self.dag.dependencies(name) & reopened_nodes
+            is_plain_rerun = is_requested and not self._has_new_code_or_inputs(name, reopened_nodes)
             new_record = untried(record)._replace(
                 state=NodeState.WAITING, submitted=False, result=None, place="", saved=None, waits_for="",
                 decision=None, failure=None,
                 why=_why_reopened(name, self.event),
-                reuse=made_again(record.reuse) if is_asked else Reuse(made=record.reuse.made),
-                items=_items_kept(name, record, self.event, is_asked=is_asked),
+                reuse=made_again(record.reuse) if is_plain_rerun else Reuse(made=record.reuse.made),
+                items=_items_kept(name, record, self.event, is_asked=is_plain_rerun),
                 had_result=record.had_result or record.state is NodeState.SUCCEEDED,
             )  # fmt: skip
             self.nodes = self.nodes.set(name, new_record)
 
-    def reset_unfinished_nodes(self, reopened_nodes: set[str]) -> None:
-        """Drop the failures of changed nodes that have not begun, and the finished items of maps whose notes change."""
+    def _has_new_code_or_inputs(self, name: str, reopened_nodes: set[str]) -> bool:
+        return bool(self.nodes[name].why_stale or self.dag.dependencies(name) & reopened_nodes)
+
+    def clear_failures_of_changed_nodes(self, reopened_nodes: set[str]) -> None:
+        """Give a fresh start to the changed nodes that wait to run, since only their old definitions have failed."""
         for name in self.event.changeset.changed:
             record = self.nodes[name]
             if name not in reopened_nodes and record.state in (NodeState.WAITING, NodeState.READY, NodeState.BLOCKED):
-                self.nodes = self.nodes.set(name, untried(record)._replace(items=record.items.reopened().uncounted()))
+                # A map tries its failed items again, and counts its progress anew, as it may get other items.
+                items = record.items.reopened().uncounted()
+                self.nodes = self.nodes.set(name, untried(record)._replace(items=items))
+
+    def restart_maps_with_new_notes(self) -> None:
+        """Make an unfinished map repeat all its items if the change adds or takes back a person's note to the map."""
         for name in self.event.changeset.notes:
             is_map = name in self.dag and self.dag.nodes[name].each is not None
             if is_map and self.nodes[name].state not in SETTLED:
-                self.nodes = self.nodes.set(name, self.nodes[name]._replace(items=self.nodes[name].items.forgotten()))
+                record = self.nodes[name]
+                self.nodes = self.nodes.set(name, record._replace(items=record.items.forgotten()))
 
     def set_outcomes(self) -> None:
         """Give nodes the results that a person has set, or that a revert restores."""
@@ -173,20 +184,20 @@ def _update_scheduler(state: RunState, change: Changeset, reopened_nodes: set[st
     state = state._replace(ranks=state.ranks.update(new_ranks))
     state = _without_retries(state, {*change.removed, *change.changed, *reopened_nodes})
 
-    # Count the missing inputs again, and queue the nodes that are ready, wherever the change may have altered either.
+    # Work out again which nodes are ready, among those that the change affects and their direct dependents.
     rewired_nodes = {down for _, down in change.edges}
     nodes_to_recount = {name for name in (*change.nodes, *rewired_nodes, *new_ranks) if name in dag}
     nodes_to_recount.update(reopened_nodes, change.results)
     if state.schedule == "waves":  # the queue is in the order of waves, and any node may be in another wave now
         nodes_to_recount = set(dag.entries)
-    state = recount_upstreams(state, with_downs(dag, nodes_to_recount))
+    state = recount_upstreams(state, with_downs(dag, nodes_to_recount))  # `with_downs` adds the direct dependents
 
-    # A changed node that stays in the pool may now count against another limit on concurrency.
+    # A lane is a group of nodes with one limit on concurrency. A changed node in the pool may be in another lane now.
     state = occupy_lanes(state, [name for name in change.changed if state.nodes[name].submitted])
     if not state.wave:
         return state
-    # `wave` counts the finished waves. It goes back if the change has put work into one of them.
-    first_unfinished_wave = current_wave(state._replace(wave=0))
+    # `state.wave` counts the finished waves. The count goes down if the change has put work into one of those waves.
+    first_unfinished_wave = current_wave(state._replace(wave=0))  # search from the first wave
     return state._replace(wave=min(state.wave, first_unfinished_wave))
 
 

@@ -31,10 +31,11 @@ def effect_of(state: RunState, rebased: Changeset, change_plan: Plan, seed: str,
     assert rebased.target is not None
     estimate = _simulate(state, rebased, change_plan, seed, at)
     # The running and finished nodes keep their work, unless the plan discards it.
-    busy_count = sum(map(_has_work, state.nodes.values()))
+    count_with_work = sum(map(_has_work, state.nodes.values()))
     discarded_nodes = {*change_plan.rerun, *change_plan.restart, *change_plan.cancel}
+    count_losing_work = sum(_has_work(state.nodes[name]) for name in discarded_nodes)
     return Effect(
-        keep=busy_count - sum(busy(state, name) for name in discarded_nodes),
+        keep=count_with_work - count_losing_work,
         start=change_plan.start,
         restart=change_plan.restart,
         cancel=change_plan.cancel,
@@ -67,12 +68,12 @@ def effect_now(state: RunState, rebased: Changeset, change_plan: Plan, proposal:
         losses=change_plan.losses,
     )
     # The estimate is renewed only if other nodes are affected, or a duration or failure was measured during the vote.
-    has_new_measurements = state.measured >= proposal.electorate.opened_at
+    has_new_measurements = state.measured >= proposal.electorate.opened_at  # `measured` is the time of the latest one
     estimate = voted_effect.estimate
     if estimate is not None and (replanned_effect != voted_effect or has_new_measurements):
         added_specs, _ = added_and_spared_specs(state, rebased, change_plan)
-        # Only the nodes that the voters saw count here. Any other has begun since, and counts as lost work instead.
-        shown_nodes = voted_effect.verbs()
+        # Estimate only the nodes that the voters saw. A node that has begun since the vote counts in `lost` instead.
+        shown_nodes = voted_effect.verbs().keys()
         shown_specs = [spec for spec in added_specs if spec.name in shown_nodes]
         estimate = _reestimate(state, rebased, shown_specs, proposal.id, estimate)
     return replace(
@@ -138,15 +139,21 @@ def _added_cost(state: RunState, rebased: Changeset, change_plan: Plan) -> Fract
     """Return the cost of one attempt of each node that the change adds, or makes run again."""
     assert rebased.target is not None
     entries = rebased.target.entries
-    extra_nodes = {*change_plan.rerun, *change_plan.restart, *rebased.added, *may_run_again(state, rebased)}
+    possible_reruns = may_run_again(state, rebased)  # a node at work runs again if a person's note reaches it too late
+    extra_nodes = {*change_plan.rerun, *change_plan.restart, *rebased.added, *possible_reruns}
     costs = {name: expected_cost(state, entries[name].spec) for name in extra_nodes if name in entries}
-    # A change may ask for chosen items of a map again. If nothing else has changed, the other finished items stay.
+    # A rerun of a map with `items=[3, 7]` pays only for those two items, and for the items that have never started.
     for name, rerun in rebased.detailed_reruns.items():
-        is_only_change = rebased.touches == (name,) and not (rebased.nodes or rebased.edges or rebased.inputs)
-        if rerun.items and is_only_change and name in costs and not state.nodes[name].why_stale:
+        if rerun.items and name in costs and _keeps_other_items(state, rebased, name):
             item_count = len(rerun.items) + state.nodes[name].items.unstarted
             costs[name] = entries[name].spec.cost * item_count
     return sum(costs.values(), Fraction(0))
+
+
+def _keeps_other_items(state: RunState, rebased: Changeset, map_name: str) -> bool:
+    """Return whether a map's finished items stay valid: the change does nothing but rerun it, and it is not stale."""
+    is_only_change = rebased.touches == (map_name,) and not (rebased.nodes or rebased.edges or rebased.inputs)
+    return is_only_change and not state.nodes[map_name].why_stale
 
 
 def _spent(record: NodeRecord, at: float) -> float:
@@ -165,12 +172,14 @@ def _simulate(state: RunState, rebased: Changeset, change_plan: Plan, seed: str,
     measured_pace = Pace(state.dag, state.nodes.items())
     draws = Draws(measured_pace, seed, draws_for(len(target)))
     added_specs, spared_specs = added_and_spared_specs(state, rebased, change_plan)
-    slots = max(1, state.slots)
+    reopened_nodes = reopened(state, target, change_plan)  # these run from their beginning after the change
+    slots = max(1, state.slots)  # how many nodes can run at once
 
-    # Each of these lists has one value for each simulation. `spread` reduces a list to its P50 and P90.
+    # `load` sums the seconds and the costs of some nodes, and `makespans` gives the seconds until the run ends. Each
+    # list has one value for each simulation, and `spread` reduces a list to its P50 and P90.
     added_seconds, added_costs = load(added_specs, draws)
     ends_without = makespans(state.dag, state.nodes.get, (), slots, at, draws)
-    ends_with = makespans(target, state.nodes.get, reopened(state, target, change_plan), slots, at, draws)
+    ends_with = makespans(target, state.nodes.get, reopened_nodes, slots, at, draws)
     _, spared_costs = load(spared_specs, draws)
     return Estimate(
         later=spread(after - before for before, after in zip(ends_without, ends_with, strict=True)),

@@ -50,14 +50,17 @@ def with_present_code(state: RunState, proposal: Proposal) -> Changeset | Confli
     Otherwise, applying the proposal would bring old code back. Returns the same object if nothing was missed, and a
     `Conflict` if the new code does not fit.
     """
-    change = _without_renewed_operations(state, proposal.changeset)
-    # A revert, a study's finding (`evidence`) and a notebook's cell (`follows`) mean exactly the code that they have.
+    change = _without_renewed_operations(state, proposal.changeset)  # an equal reload may have updated the catalog
+    # A revert, a study's finding (`evidence`) and a notebook's cell (`follows`) ask for exactly this code, even if old.
     if change.intent.is_revert or proposal.evidence is not None or proposal.follows:
         return change
     # If the proposal is itself a reload, it has the new code, but its nodes may have got other parameters since.
     is_reload = bool(change.reloads)
     try:
-        updated_nodes = _edited_since(state, change) if is_reload else _nodes_with_reloaded_code(state, proposal)
+        if is_reload:
+            updated_nodes = _nodes_with_newer_params(state, change)
+        else:
+            updated_nodes = _nodes_with_reloaded_code(state, proposal)
     except DagError as error:
         return Conflict("both-changed", change.touches, "has a function's old code", f"it was reloaded, and {error}")
     if not updated_nodes:
@@ -65,8 +68,8 @@ def with_present_code(state: RunState, proposal: Proposal) -> Changeset | Confli
     change = _with_nodes(change, updated_nodes)
     if not is_reload:
         return change
-    # The updated reload gets a new vote, on the present version. From there, nodes that were added with the old code
-    # during the first vote would look as if the reload had left them out on purpose. So they are included now.
+    # Nodes may have been added with the old code during the vote, and the reload has to take them in now. Its new vote
+    # is based on the present version, where those nodes would look as if the proposer had left them out on purpose.
     return with_late_nodes(state, change, proposal)
 
 
@@ -84,7 +87,7 @@ def _nodes_with_reloaded_code(state: RunState, proposal: Proposal) -> dict[str, 
     if not reloads_since(state, 0):  # most runs have no reload at all
         return {}
     missed_reloads = reloads_since(state, proposal.base)
-    # A new node may have code from even before the proposal's base, as from an agent's copy of an older catalog.
+    # A new node may even have missed earlier reloads, as when an agent has taken its code from an old catalog.
     reloads_for_new_nodes = [*_unknown_reloads(state, proposal), *missed_reloads]
     updated_nodes = {}
     for name, spec in proposal.changeset.new_specs.items():
@@ -94,7 +97,8 @@ def _nodes_with_reloaded_code(state: RunState, proposal: Proposal) -> dict[str, 
         is_new_node = old_digest is None
         updated_spec = with_new_code(spec, reloads_for_new_nodes if is_new_node else missed_reloads)
         if updated_spec is not spec:
-            # An edit names the digest that it replaces. The reloads have changed that digest too, which is no conflict.
+            # An edit conflicts unless the node still has the digest that the edit expects. The reloads have changed
+            # the node in the graph too, so the edit now has to expect the digest after those reloads.
             replaced_digest = _reloaded_digest(state, proposal.base, name, old_digest)
             updated_nodes[name] = NodeChange(replaced_digest, updated_spec)
     return updated_nodes
@@ -128,7 +132,7 @@ def _reloaded_digest(state: RunState, base: int, name: str, digest: bytes | None
     return digest
 
 
-def _edited_since(state: RunState, change: Changeset) -> dict[str, NodeChange]:
+def _nodes_with_newer_params(state: RunState, change: Changeset) -> dict[str, NodeChange]:
     """Return the nodes of a reload that have got other parameters since it was proposed, with these and its code."""
     nodes = {}
     for name in change.changed:

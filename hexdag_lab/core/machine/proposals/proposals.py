@@ -6,7 +6,8 @@ decision is recorded once.
 Most proposals change the graph. One that `raises` the budget or `steers` the run (moves a node, ends the run, opens a
 study or sets new rules) has an empty change. A member's *seat* has its role and limits. The *electorate* is the voters,
 with the facts that policies use. A *turn* is a request to an agent, as for a plan or a revision; a proposal may answer
-one. A proposal *wakes* a run if it gives new work to a run that had none left.
+one. A proposal *wakes* a run if it gives new work to a run that had none left. A *trial* runs a proposal's nodes before
+the vote. A *revision* is a proposal that replaces an earlier one, which it names in `in_reply_to`.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.machine.studies.opening import opened as opened_studies
 from hexdag_lab.core.machine.studies.opening import terms_of
-from hexdag_lab.core.machine.studies.requests import pass_on_review, proposals_of
+from hexdag_lab.core.machine.studies.requests import inform_study, proposals_of
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.core.proposals.rules import NewRules
 from hexdag_lab.core.proposals.steer import End, Move
@@ -71,7 +72,7 @@ from .other_results import why_values_are_refused
 from .param_merging import with_merged_params
 from .precedence import winner
 from .renewal import renewal, renewal_id, with_renewal
-from .tool_voters import callers_of, latest_request, refer_if_needed
+from .tool_voters import callers_of, latest_request, refer_call
 
 REST = "the run rests"  #: the `cause` of proposals that an agent makes in answer to the end of a run
 LOWEST_PRIORITY = -100
@@ -91,7 +92,7 @@ def propose(step: Step, message: ms.Propose) -> None:
         return step.reply(_reply_to_known_id(message, state.proposals[message.id]))
     needs_active_run = isinstance(message.steers, Move | End | NewRules)
     if state.finished or (needs_active_run and state.resting):
-        return step.reply(at_rest(state))
+        return step.reply(at_rest(state))  # a refusal that says how to continue the run
     base_version = state.version_of(message.changeset.base)  # any version of this run will do
     if base_version is None:
         return step.reply(_STALE)
@@ -109,7 +110,7 @@ def propose(step: Step, message: ms.Propose) -> None:
 
 def _refusal_of_sender(state: RunState, message: ms.Propose, at: float) -> Refused | None:
     """Return a refusal if the sender may not make this kind of proposal, or has not signed it properly."""
-    if isinstance(message.steers, End) and (refusal := may_steer(state, message.by)) is not None:
+    if isinstance(message.steers, End) and (refusal := refusal_to_steer(state, message.by)) is not None:
         return refusal
     seat = _acting_seat(state, message.by, "propose")
     if isinstance(seat, Refused):
@@ -118,7 +119,7 @@ def _refusal_of_sender(state: RunState, message: ms.Propose, at: float) -> Refus
         verb = "open" if isinstance(message.steers, StudyTerms) else "extend"
         text = f"only a person may {verb} a study, not {message.by}"
         return NotAllowed(text, rule="person", fix=f"ask {state.owner} to do it")
-    return signatures.refused(state, message, at)
+    return signatures.why_invalid(state, message, at)
 
 
 def _reply_to_known_id(message: ms.Propose, proposal: Proposal) -> str | Refused:
@@ -161,25 +162,28 @@ def _new_proposal(state: RunState, message: ms.Propose, base: int, at: float) ->
 
 
 def _update_what_it_answers(step: Step, message: ms.Propose, turn: AgentTurn | None) -> None:
-    """Update the turn, the holds and the earlier proposals that a newly recorded proposal answers."""
+    """Update what a new proposal answers: an agent's turn, holds, and the proposal that it edits or revises."""
     if turn is not None:
         step.emit(ev.TurnEnded, agent=message.by, turn=turn.id, state="proposed", proposed=message.id)
-    link_to_holds(step, message)
+    link_to_holds(step, message)  # nodes that wait for this agent now wait until the proposal is decided
     if message.edits:  # a person who edits somebody's proposal thereby votes against the original
         object_to_original(step, message, step.state.proposals[message.edits])
     # A revision replaces the earlier proposal only if the revision itself has not failed.
-    if message.in_reply_to and step.state.proposals[message.id].state in _STANDS:
-        _take_place(step, message.in_reply_to, message.id, message.by)
+    if message.in_reply_to and step.state.proposals[message.id].state in _NOT_FAILED:
+        _supersede(step, message.in_reply_to, message.id, message.by)
 
 
 def _agent_wakes_run(state: RunState, message: ms.Propose, proposal: Proposal, turn: AgentTurn | None) -> bool:
     """Return whether an agent's proposal would wake the run. It then needs a person, or a run might never end."""
-    if turn is not None:
+    if turn is not None:  # the agent was asked for this proposal
         return _wakes_in_turn(state, turn)
     if state.seats[message.by].human:
         return False
-    is_run_over = bool(proposal.idle_at) or state.ending is not None
-    return message.cause == REST or (is_run_over and message.steers is None)
+    if message.cause == REST:  # the agent reacts to the end of the run
+        return True
+    was_idle = bool(proposal.idle_at)  # the run had no work left when the proposal was made
+    is_ending = state.ending is not None
+    return (was_idle or is_ending) and message.steers is None  # steering, such as ending the run, adds no node
 
 
 def _wakes_in_turn(state: RunState, turn: AgentTurn) -> bool:
@@ -199,16 +203,16 @@ def _wakes_in_turn(state: RunState, turn: AgentTurn) -> bool:
 
 
 def _with_intent(state: RunState, proposal: Proposal, seat: Seat, turn: AgentTurn | None) -> Changeset:
-    """Return a new proposal's change with its `intent`: flags that depend on its proposer and its occasion."""
+    """Return a new proposal's change with the flags of its `intent` set. They depend on who proposes it, and why."""
     change = proposal.changeset
     revised_proposal = state.proposals.get(proposal.in_reply_to)
-    # If an agent gives a finished node a further input, that node runs again, without the usual `finished="rerun"`.
+    # An agent's new edge into a finished node makes that node run again. A person has to say `finished="rerun"`.
     if change.edges and not seat.human:
         change = change.with_intent(reruns_targets=True)
-    # If the earlier proposal was rejected because such a node had begun meanwhile, its revision may interrupt the node.
+    # If a new edge was rejected because its target had started during the vote, the revision may interrupt the target.
     if came_too_late(revised_proposal):
         change = change.with_intent(interrupts_targets=True)
-    # A model's new node (`generated`) is usually merged with an equal node of the graph. Not if a person asked for it.
+    # A node that a model adds (`generated`) is merged with an equal node of the graph, unless a person asked for it.
     answers_person = turn is not None and turn.occasion == "message"
     revises_request = revised_proposal is not None and revised_proposal.changeset.intent.is_requested
     if change.intent.generated and (answers_person or revises_request):
@@ -252,8 +256,8 @@ def propose_finding(step: Step, message: ms.ProposeFinding) -> None:
     _check_and_open(step, proposal, Seat(message.by, human=True), wakes=False)  # the study's limits stand in for caps
     revision = step.state.proposals[message.id]
     for older_proposal in [p for p in proposals_of(state, terms.id) if not p.terminal]:
-        if revision.state in _STANDS:
-            _take_place(step, older_proposal.id, revision.id, revision.proposer)
+        if revision.state in _NOT_FAILED:
+            _supersede(step, older_proposal.id, revision.id, revision.proposer)
         else:
             answer = f"this proposal stands, because its revision {revision.id} is {revision.state}: {revision.why}"
             step.emit(ev.RequestAnswered, proposal=older_proposal.id, answer=answer)
@@ -263,7 +267,7 @@ _STALE = StaleBase(
     "this change is not based on a version of this run", rule="stale-base", fix="create it again: Changeset.on(run.dag)"
 )
 #: the states of a proposal that has not failed
-_STANDS = (ProposalState.OPEN, ProposalState.APPROVED, ProposalState.APPLIED)
+_NOT_FAILED = (ProposalState.OPEN, ProposalState.APPROVED, ProposalState.APPLIED)
 
 
 def _is_idle(state: RunState) -> bool:
@@ -275,18 +279,25 @@ def _is_idle(state: RunState) -> bool:
         return True
     if state.left:  # the number of unfinished nodes
         return False
-    # The run has rested on this version, until a proposal was tried out, or an agent was given a turn.
-    if any(trial.was_resting and trial.version == state.version for trial in state.trial_records.values()):
+    if _was_woken_for_trial_or_turn(state):
         return True
-    if state.discussion.woken_at == state.version:
-        return True
-    # Only open proposals keep the run awake. But agents may first react to its last events: `hooks` has the number of
-    # the latest event that each agent has handled, and `hookable` that of the latest event for agents.
-    have_agents_reacted = all(handled_seq >= state.hookable for handled_seq in state.hooks.values())
-    if state.open and have_agents_reacted:
+    # Open proposals are no work. But agents that are still reacting to the last nodes may yet add some.
+    if state.open and _have_agents_seen_all_events(state):
         return True
     # Once a proposal has found the run idle, the run stays idle until its next version.
     return any(proposal.idle_at == state.version for proposal in state.proposals.values())
+
+
+def _was_woken_for_trial_or_turn(state: RunState) -> bool:
+    """Return whether the run had come to rest on its present version before a trial or an agent's turn began."""
+    if any(trial.was_resting and trial.version == state.version for trial in state.trial_records.values()):
+        return True
+    return state.discussion.woken_at == state.version
+
+
+def _have_agents_seen_all_events(state: RunState) -> bool:
+    """Return whether each agent's `on_event` hook has handled the latest event for which such hooks are called."""
+    return all(handled_seq >= state.hookable for handled_seq in state.hooks.values())
 
 
 def _refusal_of_content(state: RunState, message: ms.Propose) -> Refused | None:
@@ -321,7 +332,7 @@ def _refusal_of_values(state: RunState, change: Changeset, by: str) -> Refused |
 
 
 def _refusal_of_revision(state: RunState, message: ms.Propose) -> Refused | None:
-    """Refuse a revision, unless it replaces a proposal of the same member, and that is no call of a tool."""
+    """Refuse a revision if the proposal to be replaced is unknown, is the call of a tool, or is another member's."""
     if not message.in_reply_to:
         return None
     original = state.proposals.get(message.in_reply_to)
@@ -354,8 +365,8 @@ def _unfit_rules(state: RunState, rules: NewRules) -> Refused | None:
     return next(refusals, None)
 
 
-def may_steer(state: RunState, by: str) -> NotAllowed | None:
-    """Why an agent may not pause, resume, cancel or finish a run; None if it may."""
+def refusal_to_steer(state: RunState, by: str) -> NotAllowed | None:
+    """Return a refusal unless a member may pause, resume, cancel or finish a run."""
     seat = state.seats.get(by)
     if seat is None or seat.role is not Role.ORCHESTRATOR:
         return NotAllowed(f"{by!r} may not steer this run", rule="steer", fix="ask an orchestrator")
@@ -420,7 +431,10 @@ def _last_proposal(state: RunState) -> Proposal | None:
 
 
 def _proposal_undone_by_agent(state: RunState, message: ms.Propose) -> Proposal | None:
-    """Return the latest change of the same nodes, if an agent now takes back a part of it, and it is not its own."""
+    """Return another member's change that an agent now proposes to undo, wholly or in part; None if there is none.
+
+    Only the latest applied change of the same nodes counts.
+    """
     if state.seats[message.by].human:
         return None
     latest_change = _latest_change(state, message.changeset)
@@ -452,7 +466,7 @@ def _adds_node(proposal: Proposal, node: str) -> bool:
     return change is not None and change.old is None
 
 
-def _take_place(step: Step, old: str, new: str, by: str) -> None:
+def _supersede(step: Step, old: str, new: str, by: str) -> None:
     if not step.state.proposals[old].terminal:
         end(step, ev.ProposalSuperseded, old, f"{new} takes its place", by, other=new)
 
@@ -491,7 +505,8 @@ def _check_and_open(step: Step, proposal: Proposal, seat: Seat, wakes: bool, tur
     """
     fitted_proposal = _fit_to_latest(step, proposal, turn)
     name_conflict = conflict_over_reused_name(step.state, fitted_proposal)
-    match name_conflict or with_checks(step.state, fitted_proposal, seat):
+    outcome = name_conflict or with_checks(step.state, fitted_proposal, seat)
+    match outcome:
         case Conflict() as conflict:
             step.emit(ev.ProposalMade, proposal=proposal)
             end_in_conflict(step, proposal, conflict, by=LAB)
@@ -499,7 +514,7 @@ def _check_and_open(step: Step, proposal: Proposal, seat: Seat, wakes: bool, tur
             step.emit(ev.ProposalMade, proposal=proposal)
             end(step, ev.ProposalSuperseded, proposal.id, "already applied", by=LAB)
         case Proposal() as checked_proposal:
-            # The signature is for the change as it was sent. If the voters get another one, `sent` keeps the first.
+            # The rebase may have altered the change. `sent` then keeps the original, which the proposer has signed.
             sent_change = checked_proposal.sent or signatures.signed_original(proposal, checked_proposal.changeset)
             open_vote(step, replace(checked_proposal, sent=sent_change), wakes)
 
@@ -649,7 +664,7 @@ def _invalid(state: RunState, message: ms.CastBallot, at: float) -> Refused | No
     is_heard = _joins_by_ballot(state, proposal, state.seats[message.by]) or may_advise(state, proposal, message.by)
     outsider_refusal = None if is_heard else _not_in(proposal, message.by)
     refusal = long_reason(message.reason) or outsider_refusal or _looked_at_another(proposal, message.seen)
-    return refusal or signatures.refused(state, message, at) or call_ballots.why_invalid(state, proposal, message)
+    return refusal or signatures.why_invalid(state, message, at) or call_ballots.why_invalid(state, proposal, message)
 
 
 def _count(step: Step, message: ms.CastBallot) -> None:
@@ -679,7 +694,7 @@ def _count(step: Step, message: ms.CastBallot) -> None:
         call_ballots.settle_as_done(step, message)
     settle(step, message.proposal, message.at)
     if message.choice is Choice.REQUEST_CHANGES and not step.state.proposals[message.proposal].terminal:
-        pass_on_review(step, message.proposal)
+        inform_study(step, message.proposal)
 
 
 def add_reviewer(step: Step, seat: Seat) -> None:
@@ -789,13 +804,13 @@ def _record_absence(step: Step, message: ms.VoterAbsent) -> None:
 def settle(step: Step, id_: str, at: float | None = None) -> None:
     """Ask the policy whether an open proposal is decided, and if so, approve, expire or reject the proposal.
 
-    The policy is asked as of the time `at`, which defaults to now. A ballot that was cast in time but arrives late
-    passes its own time, so that the deadline does not end the vote before other such ballots have arrived.
+    The policy is asked as of the time `at`, which defaults to now. Ballots that were cast before the deadline may
+    arrive after it. For each of them, `at` is when it was cast, so that the vote stays open for the rest of them.
     """
     at = step.at if at is None else min(at, step.at)
-    # Agents may have lost their right to decide alone since the vote opened. The vote is then referred to a person.
-    refer_if_needed(step, step.state.proposals[id_])  # for a call of a tool
-    refer_change(step, step.state.proposals[id_])  # for a change of a queue
+    # Refer the call of a tool, or a queue's change, to a person if agents may no longer decide it alone.
+    refer_call(step, step.state.proposals[id_])
+    refer_change(step, step.state.proposals[id_])
     proposal = step.state.proposals[id_]
     electorate = proposal.electorate
     if proposal.state is not ProposalState.OPEN or electorate is None:
@@ -823,7 +838,7 @@ def _reject(step: Step, proposal: Proposal, why: str) -> None:
     broken_count = 0 if test_summary is None else len(test_summary.broken)
     rejecters = voters_for(proposal, ProposalState.REJECTED)
     end(step, ev.ProposalRejected, proposal.id, why, rejecters, broken_cases=broken_count)
-    pass_on_review(step, proposal.id)  # if a study has made the proposal, it hears of the rejection
+    inform_study(step, proposal.id)  # if a study has made the proposal
 
 
 def _settle_late(step: Step, id_: str, at: float) -> None:

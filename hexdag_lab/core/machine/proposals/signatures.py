@@ -168,7 +168,7 @@ def voted_on(proposal: Proposal) -> str:
     return hash_of((proposal.id, proposal.by, proposal.reason, effect, *asked, *title)).hex()
 
 
-def refused(state: RunState, message: Signable, at: float) -> Refused | None:
+def why_invalid(state: RunState, message: Signable, at: float) -> Refused | None:
     """Return a refusal unless a message is properly signed at the time `at`, or its sender needs no signature."""
     key = state.seats[message.by].key  # the member's public key; empty if it has none
     proof = message.proof  # the signed text, with the key that has signed it

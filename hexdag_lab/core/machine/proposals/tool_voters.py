@@ -83,7 +83,7 @@ def _credit_key(state: RunState, call: ProposedCall, seats: tuple[Seat, ...]) ->
     return hash_of((call.name, call.code, reviewers, str(policy.risk)))[:16].hex()
 
 
-def refer_if_needed(step: Step, proposal: Proposal) -> None:
+def refer_call(step: Step, proposal: Proposal) -> None:
     """Pass a call that trusted agents have approved on to a person: as a spot check, or if they are trusted no more."""
     state, call, electorate = step.state, proposal.call, proposal.electorate
     if call is None or electorate is None or not electorate.is_trusted or proposal.terminal:

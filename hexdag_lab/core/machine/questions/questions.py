@@ -143,7 +143,7 @@ def answer(step: Step, m: ms.AnswerQuestion) -> None:
         refused = InvalidAnswer(
             f"not a valid answer to {found.id}: {why}", rule="invalid-answer", fix="answer it again"
         )
-    refused = refused or signatures.refused(step.state, m, step.at)
+    refused = refused or signatures.why_invalid(step.state, m, step.at)
     if refused is not None:
         return step.reply(refused)
     _settle(step, found, m.value, m.by, m.via, m)

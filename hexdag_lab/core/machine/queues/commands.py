@@ -8,7 +8,7 @@ from dataclasses import replace
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
-from hexdag_lab.core.machine.proposals.proposals import may_steer
+from hexdag_lab.core.machine.proposals.proposals import refusal_to_steer
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.machine.steps.announced import drop
@@ -28,7 +28,7 @@ STALE_GROUP = "stale-group"  #: the rule by which cases are refused whose groups
 
 
 def refusal_for(state: RunState, by: str, keys: Iterable[str] = ()) -> Refused | None:
-    return why_unreachable(state, keys) or may_steer(state, by)
+    return why_unreachable(state, keys) or refusal_to_steer(state, by)
 
 
 def why_unreachable(state: RunState, keys: Iterable[str] = ()) -> Refused | None:

@@ -28,7 +28,7 @@ def may_rate(state: RunState, name: str) -> bool:
 
 def rate(step: Step, m: ms.RateCase) -> None:
     state = step.state
-    refused = why_unreachable(state, [m.key]) or _why_not_rated(state, m) or signatures.refused(state, m, step.at)
+    refused = why_unreachable(state, [m.key]) or _why_not_rated(state, m) or signatures.why_invalid(state, m, step.at)
     if refused is not None:
         return step.reply(refused)
     old = queue_of(state).ratings.get(m.key)

@@ -82,7 +82,7 @@ def submit(step: Step, m: ms.SubmitExperiment) -> None:
     state, study = step.state, study_of(step.state)
     refused = barred(state, m.by) or closed(state, bool(m.look)) or halted(state, m.by)
     refused = refused or long_reason(m.reason) or unfit_summary(m.summary)
-    refused = refused or (signatures.refused(state, m, step.at) if m.by in state.seats else None)
+    refused = refused or (signatures.why_invalid(state, m, step.at) if m.by in state.seats else None)
     refused = refused or _unfit_authors(state, m) or unfit_change(state, m) or refuse_denied(state, m)
     if refused is not None:
         return step.reply(refused)

@@ -253,7 +253,7 @@ def tell_studies(step: Step, message: ms.Message) -> None:
         step.act(ef.Send(study, message))
 
 
-def take_over(step: Step, proposal: Proposal) -> None:
+def reuse_study_results(step: Step, proposal: Proposal) -> None:
     """A study's proposal is applied: sign and use the results that exactly this code made of exactly these inputs.
 
     A node that wrote files runs again, because the sandbox has discarded them."""

@@ -41,7 +41,7 @@ def requests_of_people(proposal: Proposal) -> tuple[RevisionRequest, ...]:
     return tuple(RevisionRequest(proposal.id, b.voter, b.reason, b.nodes, b.at) for b in ballots)
 
 
-def pass_on_review(step: Step, id_: str) -> None:
+def inform_study(step: Step, id_: str) -> None:
     """Tell a study that its proposal is decided, or that changes are requested. Other proposals are ignored."""
     proposal = step.state.proposals[id_]
     if proposal.evidence is None:
@@ -75,7 +75,7 @@ def catch_up(step: Step, m: ms.CatchUpStudy) -> None:
     for proposal in proposals_of(step.state, m.study):
         was_extended_since = any(extension.approved > proposal.approved > 0 for extension in applied)
         if not was_extended_since:
-            pass_on_review(step, proposal.id)
+            inform_study(step, proposal.id)
     step.reply(True)
 
 

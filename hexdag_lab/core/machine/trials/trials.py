@@ -45,7 +45,7 @@ def try_out(step: Step, m: ms.TryOut) -> None:
     """Starts a trial, in which a person runs the nodes of a proposal, or new code of their own, once."""
     state, id_, plan = step.state, m.proposal, m.plan or WHOLE_PROPOSAL
     refused = refusal_to_try(state, m, step.at) if plan.changeset is None else _barred_without_proposal(state, m)
-    if refused := refused or signatures.refused(state, m, step.at):
+    if refused := refused or signatures.why_invalid(state, m, step.at):
         return step.reply(refused)
     running = state.trials.get(id_)
     if running is not None and not running.over:
@@ -305,7 +305,7 @@ def _ended(tried: Tried, m: Any) -> Tried | None:
     return None
 
 
-def use_results(step: Step, id_: str) -> None:
+def reuse_trial_results(step: Step, id_: str) -> None:
     """Gives the nodes of an applied proposal the results of its trial, where those are still valid."""
     trial = step.state.trials.get(id_)
     for event in () if trial is None or trial.is_outdated else _results(step.state, trial):

@@ -164,24 +164,30 @@ def opinion_of(policy: Policy, ballots: Ballots, electorate: Electorate, now: fl
     if _can_wait(electorate):
         now = electorate.opened_at
 
-    # The lab or an agent asks for more budget (`needs_yes`). It would get that unopposed if no rule applies (NONE).
+    # If the lab or an agent asks for more budget (`needs_yes`) and no rule applies, people decide. Otherwise, the
+    # request would pass unopposed.
     if electorate.needs_yes and policy.evaluate(ballots, electorate, electorate.opened_at).verdict is Verdict.NONE:
         return _opinion_of_people(policy, ballots, electorate, now)
-    # Models pay for their votes from the budget, so if none of them can vote on more money, the owner decides.
+    # A vote on more money falls to the owner if no agent can answer, since agents pay for their votes from the budget.
     if electorate.raises_cost:
         return _opinion_on_money(policy, ballots, electorate, now)
 
     opinion = policy.evaluate(ballots, electorate, now)
-    if opinion.verdict is not Verdict.NO:
-        return opinion
-    # Two kinds of no are not final. One is a no on a queue's change, only because agents abstain or are absent.
+    if opinion.verdict is Verdict.NO:
+        return _reconsider_no(opinion, policy, ballots, electorate, now)
+    return opinion
+
+
+def _reconsider_no(rejection: Opinion, policy: Policy, ballots: Ballots, electorate: Electorate, now: float) -> Opinion:
+    """Return the policy's rejection, or another opinion in the two cases in which a no is not final."""
+    # A queue's change goes to the owner if it has failed only because agents abstain or are absent.
     if _is_left_to_owner(policy, ballots, electorate, now):
         return PersonForRisk(OwnerDecides()).evaluate(ballots, electorate, now)
-    # The other is a request for changes to a study's proposal (`measured`), which stays open for the study's answer.
+    # A request for changes does not end a study's proposal (`measured`), which stays open for the study's answer.
     if electorate.measured:
         others = {name: ballot for name, ballot in ballots.items() if ballot.choice is not Choice.REQUEST_CHANGES}
         return policy.evaluate(others, electorate, now)
-    return opinion
+    return rejection
 
 
 def _is_left_to_owner(policy: Policy, ballots: Ballots, electorate: Electorate, now: float) -> bool:
