@@ -20,16 +20,16 @@ def alert(gate: str) -> str:
 
 
 @pytest.fixture
-def lab():
+def team_lab():
     with new_lab() as lab:
         add_members(lab)
         yield lab
 
 
-def test_a_card_counts_the_rerun_of_a_node_that_has_finished_during_the_vote(lab, tmp_path):
+def test_a_card_counts_the_rerun_of_a_node_that_has_finished_during_the_vote(team_lab, tmp_path):
     gate = tmp_path / "gate"
     dag = hx.Dag.of(hx.NodeSpec("alert", alert, params={"gate": str(gate)}), root_cause)
-    run = lab.start(dag, policy=hx.OwnerDecides())
+    run = team_lab.start(dag, policy=hx.OwnerDecides())
     change = hx.Changeset.on(run.dag).replace_node(
         "root_cause", run.dag.nodes["root_cause"].but(params={"depth": 2}), running="restart", finished="rerun"
     )
@@ -58,24 +58,24 @@ def edit(lab, run, original, left_out):
     assert original.wait(30) == "SUPERSEDED"
 
 
-def test_an_edited_plan_is_the_work_of_its_proposer_and_its_editor(lab):
-    run = start(lab)
+def test_an_edited_plan_is_the_work_of_its_proposer_and_its_editor(team_lab):
+    run = start(team_lab)
     original = run.propose(plan(run, ["cart", "mail"]), by="sre")
-    edit(lab, run, original, "mail_check")
+    edit(team_lab, run, original, "mail_check")
     assert [box["head"]["by"] for box in run_picture(run.state)["boxes"] if "head" in box] == ["sre and dana"]
 
 
-def test_the_review_of_an_edited_plan_leads_to_the_edit(lab):
-    run = start(lab)
+def test_the_review_of_an_edited_plan_leads_to_the_edit(team_lab):
+    run = start(team_lab)
     original = run.propose(plan(run, ["cart", "mail"]), by="sre")
-    edit(lab, run, original, "mail_check")
+    edit(team_lab, run, original, "mail_check")
     review = review_data(run.state, run.state.proposals[original.id], time.time(), "dana")
     assert review["next"] == run.state.versions[-1].proposal
     assert [ballot["voter"] for ballot in review["card"]["ballots"] if ballot.get("is_edit")] == ["dana"]
 
 
-def test_an_edit_keeps_the_steps_of_a_long_plan_that_have_no_box_to_untick(lab):
-    run = start(lab)
+def test_an_edit_keeps_the_steps_of_a_long_plan_that_have_no_box_to_untick(team_lab):
+    run = start(team_lab)
     original = run.propose(plan(run, ["cart", "mail", *(f"pod_{n}" for n in range(30))]), by="sre")
-    edit(lab, run, original, "mail_check")
+    edit(team_lab, run, original, "mail_check")
     assert set(original.changeset.added) - set(run.dag) == {"mail_check"}
