@@ -418,7 +418,8 @@ def test_a_suspended_node_says_what_the_proposal_needs() -> None:
     lab.propose("p1", lab.change().add_node(spec("more")), by="eve")
     lab.suspends("fit", "p1")
     assert (
-        why(lab.state, "fit") == "waits for proposal p1 (open to votes: 0.00 of more than 0.50, needs ada or bob or cy)"
+        why(lab.state, "fit")
+        == "waits for proposal p1 (open to votes: 0.00 of more than 0.50, needs 2 of ada, bob and cy)"
     )
 
 
