@@ -123,7 +123,7 @@ def _handle_in_study(step: Step, message: ms.Message) -> None:
 
 def _follow_up(step: Step, old_state: RunState, message: ms.Message) -> None:
     """Let each feature react to what a message's handler has changed since `old_state`."""
-    # Calls of models that are still open are charged if the message means that their end will never be reported.
+    # After a message such as the loss of a worker, some model calls will never report their cost. Charge them now.
     if step.state.ledger.open and may_lose_calls(step, message):
         lost_calls.charge_lost(step, message)
     _follow_up_proposals(step, old_state, message)

@@ -399,7 +399,8 @@ class RunState(NamedTuple):
     def next_due(self, now: float = 0.0) -> float | None:
         """Return the earliest time at which something is due, such as a retry or a deadline; None if nothing is.
 
-        With `now`, a vote's deadline that has passed and has changed nothing gives way to that vote's next deadline.
+        A vote may have several deadlines, as under `Deadline(60) & Deadline(600)`. If the first one decides nothing, no
+        event records that it has passed. So the leader passes `now` after a tick, and then gets the second one.
         """
         if self.resting:
             return None

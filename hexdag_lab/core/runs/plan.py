@@ -97,7 +97,7 @@ def only_gets_inputs(changeset: Changeset, name: str) -> bool:
 def plan(old: Dag, new: Dag, changeset: Changeset, record_of: RecordOf, cleanups: Iterable[str] = ()) -> Plan:
     """Return what `changeset`, which turns the graph `old` into `new`, does to the work in progress.
 
-    `record_of(name)` returns a node's record in the run. `cleanups` has the run's clean-up nodes (`always=True`).
+    `record_of(name)` returns a node's record in the run. `cleanups` names the run's clean-up nodes (`always=True`).
     """
     # Some nodes start again without the change saying so. Plan them as if it did.
     if implied_reruns := implied_reruns_of(changeset, record_of):

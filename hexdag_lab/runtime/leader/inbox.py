@@ -55,6 +55,7 @@ class Inbox:
     def wake(self) -> None:
         """Make a waiting `take` return, even without items. Any thread may call this."""
         self._woken = True  # further calls of `put` need not wake the loop again
+        # Unlike `get_running_loop`, this returns None on a thread without a loop, and does not raise.
         if asyncio._get_running_loop() is self._loop:  # on the loop's own thread, which needs no system call to wake
             self._loop.call_soon(self._wakeup.set)  # not at once, or a `take` that begins now would clear the event
             return
@@ -133,14 +134,14 @@ class Timers:
         return None if first == inf else min(max(0.0, first), MAX_WAIT)
 
     def ticks(self, states: Mapping[str, RunState]) -> list[InboxItem]:
-        """Return a `Tick` for each run that has something due by now, such as a deadline or a retry."""
+        """Return a `Tick` for each run that has something due by now, such as a retry, and reset its timer."""
         due_runs = [run for run, state in states.items() if self._seconds_to_tick(run, state) <= 0]
         self._last_ticks |= dict.fromkeys(due_runs, time.monotonic())
         ticks = []
         for run in due_runs:
             state = states[run]
             now = self._run_time(run, state)
-            # Cache the first due time after `now`. Otherwise a tick that changes nothing would be due again and again.
+            # Move past the deadlines that this tick handles, or one that decides nothing would be due again and again.
             self._due_times[run] = state, state.next_due(now)
             ticks.append(InboxItem(run, ms.Tick(now)))
         return ticks

@@ -314,11 +314,11 @@ async def say_as_leader(store: Store, key: str, rows: Sequence[Any], lease: Leas
     if lease is None:
         return False
     try:
-        done = await store.commit(puts={key: dumps((lease.owner, tuple(rows)))}, fence=lease)
+        outcome = await store.commit(puts={key: dumps((lease.owner, tuple(rows)))}, fence=lease)
     except HexdagError as error:
         _log.log(log_level_of(error), "other processes cannot see %s for now: %s", key, error)
         return False
-    return not isinstance(done, CommitRefused)
+    return not isinstance(outcome, CommitRefused)
 
 
 async def said_by_leader(store: Store, key: str) -> list[Any]:

@@ -570,8 +570,10 @@ def _comparable(state: RunState, node: str) -> bool:
 
 @of_current_attempt
 def succeeded(step: Step, message: ms.Succeeded, record: NodeRecord) -> None:
-    """Accept the result of an attempt, or hold it until the results of the node's upstreams are accepted."""
-    # A person has sent the node a note that it has not read, so its result is discarded.
+    """Accept the result of an attempt, or hold it until the results of the node's upstreams are accepted.
+
+    A node that has ended without reading a person's note starts again instead, and its result is discarded.
+    """
     if has_missed_note(step.state, message.node):
         return start_again(step, message.node, "it had ended")
     report = {name: getattr(message, name) for name in _RESULT_FIELDS}

@@ -340,14 +340,17 @@ def relieve(step: Step, by: str, why: str) -> None:
 
 
 def _commit_version(step: Step, proposal: Proposal, rebased: Changeset, effect: Effect, by: str) -> None:
-    """Record an approved change as the next version of the graph, and resume whatever waited for the decision."""
+    """Record an approved change as the next version of the graph, and resume whatever waited for the decision.
+
+    `by` is named as the decider, whereas the version's author is the proposer, `proposal.by`.
+    """
     assert proposal.effect is not None
     version = step.state.version + 1
     is_queue = step.state.queue is not None
     step.emit(
         ev.ProposalApplied,
         proposal=proposal.id,
-        why=step.state.proposals[proposal.id].why,
+        why=proposal.why,
         by=by,
         version=version,
         lost=effect.lost,
@@ -365,9 +368,12 @@ def _commit_version(step: Step, proposal: Proposal, rebased: Changeset, effect: 
         rerun=effect.rerun,
         # If the change can make the run's objective worse, the new score will show which voters were right.
         scored=bool(proposal.ballots) and reaches_objective(step.state, rebased, effect),
-        refreshed=reruns_due_to_edits(step.state, rebased),  # these nodes keep their recorded answers
+        # Nodes that run again only because of an edit keep the answers that models and people gave them.
+        refreshed=reruns_due_to_edits(step.state, rebased),
+        # A revert restores results, which are marked as stale if their inputs have changed during the vote.
         outdated=stale_restored_nodes(step.state, rebased),
-        # A queue's new version gets a verdict from the cases that follow. Both flags are False in older journals.
+        # The cases that follow give a queue's new version a verdict (`is_watched`), and only the first case of each
+        # group counts (`counts_groups`). Each rule has its own flag, so that journals from before it fold as they did.
         is_watched=is_queue,
         counts_groups=is_queue,
     )
@@ -407,11 +413,12 @@ def _submitted_too_early(state: RunState, change: Changeset) -> set[str]:
     # A map (it has `each`) is submitted with its finished items. They no longer count if people's notes to it change.
     maps_with_new_notes = [name for name in change.notes if name in nodes and state.dag.nodes[name].each is not None]
     altered_nodes = {*rewired_nodes, *change.nodes, *change.results, *input_readers, *maps_with_new_notes}
+    # Those that have begun are left to the change's `running=`.
     queued_nodes = {name for name in altered_nodes if name in nodes and _is_queued_in_pool(state, name)}
     # The pool passes results on by itself, so a node may even be running while the lab still counts its upstreams as
     # unfinished (`unmet`). If such a node is rewired, it may be working on an input that it no longer has.
-    unconfirmed_nodes = {name for name in rewired_nodes if nodes[name].submitted and nodes[name].unmet}
-    return queued_nodes | unconfirmed_nodes
+    chained_nodes = {name for name in rewired_nodes if nodes[name].submitted and nodes[name].unmet}
+    return queued_nodes | chained_nodes
 
 
 def end_in_conflict(step: Step, proposal: Proposal, clash: Conflict, by: str) -> None:

@@ -216,7 +216,7 @@ def _count_checks(state: RunState, seat: Seat, proposal: Proposal) -> list[Check
 
 def _repetition_checks(state: RunState, seat: Seat, proposal: Proposal) -> list[Check]:
     """Return a failed check if an agent repeats one of its own proposals."""
-    # A person may repeat a proposal. So may `hx.check`, since the user may want a rejected fix after all.
+    # A person may repeat a proposal. So may `hx.check`, whose proposals have a `fix`: the user may want it after all.
     if seat.human or proposal.fix is not None:
         return []
     earlier_proposal = _find_repeated_proposal(state, proposal)

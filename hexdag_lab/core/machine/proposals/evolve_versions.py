@@ -113,7 +113,7 @@ class _NodeRecords:
         return bool(self.nodes[name].why_stale or self.dag.dependencies(name) & reopened_nodes)
 
     def clear_failures_of_changed_nodes(self, reopened_nodes: set[str]) -> None:
-        """Give a fresh start to the changed nodes that wait to run, since only their old definitions have failed."""
+        """Forget the failed attempts of changed nodes that wait to run, since those attempts had the old definition."""
         for name in self.event.changeset.changed:
             record = self.nodes[name]
             if name not in reopened_nodes and record.state in (NodeState.WAITING, NodeState.READY, NodeState.BLOCKED):

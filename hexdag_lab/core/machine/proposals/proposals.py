@@ -110,11 +110,14 @@ def propose(step: Step, message: ms.Propose) -> None:
 
 def _refusal_of_sender(state: RunState, message: ms.Propose, at: float) -> Refused | None:
     """Return a refusal if the sender may not make this kind of proposal, or has not signed it properly."""
+    # Only an orchestrator may propose to end the run. Strangers are told that too, since joining would not be enough.
     if isinstance(message.steers, End) and (refusal := refusal_to_steer(state, message.by)) is not None:
         return refusal
+    # Any other proposal, even of a move or of new rules, may come from each member who is not an observer.
     seat = _acting_seat(state, message.by, "propose")
     if isinstance(seat, Refused):
         return seat
+    # The exception is a study, whose budget agents then spend without further votes.
     if isinstance(message.steers, StudyTerms | StudyExtension) and not seat.human:
         verb = "open" if isinstance(message.steers, StudyTerms) else "extend"
         text = f"only a person may {verb} a study, not {message.by}"
@@ -854,7 +857,8 @@ def _settle_late(step: Step, id_: str, at: float) -> None:
 def _default_ballots(step: Step, proposal: Proposal, electorate: Electorate, at: float) -> list[Ballot]:
     """Return the default ballots of the agents that have not voted by the deadline; none before the deadline.
 
-    An agent's default is its `otherwise=`. These ballots are counted first, so they may still decide the proposal.
+    An agent's default is its `otherwise=`. The caller casts these ballots before it asks the policy, so they may
+    still decide the proposal. `at` is the time for which the vote is evaluated.
     """
     deadline = deadline_of(step.state.policy_for(proposal), electorate)
     if deadline is None or at < deadline:
