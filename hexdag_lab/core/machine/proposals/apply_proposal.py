@@ -208,30 +208,27 @@ def apply_change(step: Step, id_: str, by: str) -> None:
     proposal, and a larger effect restarts the vote.
     """
     rebased = rebase_proposal(step, step.state.proposals[id_], by)
-    if rebased is None:
+    if rebased is None:  # the proposal has just ended, or is up for a new vote
         return None
     proposal = step.state.proposals[id_]
+    # The ballots still cover a change whose rebase has only dropped what the run already has.
+    is_covered = keeps_ballots(step.state, rebased, proposal.changeset)
 
-    # From here on, `rebased` is what would be applied, and `proposal.changeset` is what the ballots cover. The ballots
-    # also cover a rebase that only drops what the run already has. `_needed_new_vote` compares the two in the end.
-    if keeps_ballots(step.state, rebased, proposal.changeset):
-        proposal = replace(proposal, changeset=rebased)
-    # A reload also takes in the nodes of its function that were added during the vote. The ballots cover those too.
-    if rebased.reloads:
-        widened_change = with_late_nodes(step.state, rebased, proposal)
-        if isinstance(widened_change, Conflict):
-            return end_in_conflict(step, proposal, widened_change, by)
-        if rebased.digest == proposal.changeset.digest:
-            proposal = replace(proposal, changeset=widened_change)
-        rebased = widened_change
+    # A reload also takes in the nodes of its function that were added during the vote, which needs no new ballots.
+    final_change = with_late_nodes(step.state, rebased, proposal) if rebased.reloads else rebased
+    if isinstance(final_change, Conflict):
+        return end_in_conflict(step, proposal, final_change, by)
+    # `_needed_new_vote` takes the proposal's changeset for what the ballots cover, and compares it with the final one.
+    if is_covered:
+        proposal = replace(proposal, changeset=final_change)
 
-    effect, checks = examine(step.state, rebased, id_, step.at, proposal)
+    effect, checks = examine(step.state, final_change, id_, step.at, proposal)
     failed_checks = [check for check in checks if not check.ok]
     if failed_checks:
         return reject_since_vote(step, id_, failed_checks[0])
-    if new_vote := _needed_new_vote(step, proposal, rebased, effect):
-        return _restart_vote(step, proposal, rebased, new_vote.why, asks=new_vote.voters)
-    return _commit_version(step, proposal, rebased, effect, by)
+    if new_vote := _needed_new_vote(step, proposal, final_change, effect):
+        return _restart_vote(step, proposal, final_change, new_vote.why, asks=new_vote.voters)
+    return _commit_version(step, proposal, final_change, effect, by)
 
 
 def _restart_vote(

@@ -805,10 +805,10 @@ def _record_absence(step: Step, message: ms.VoterAbsent) -> None:
 
 
 def settle(step: Step, id_: str, at: float | None = None) -> None:
-    """Ask the policy whether an open proposal is decided, and if so, approve, expire or reject the proposal.
+    """Ask the policy whether an open proposal is decided, and if so, apply, expire or reject the proposal.
 
-    The policy is asked as of the time `at`, which defaults to now. Ballots that were cast before the deadline may
-    arrive after it. For each of them, `at` is when it was cast, so that the vote stays open for the rest of them.
+    The policy is asked as of the time `at`, which defaults to now. Suppose that two ballots were cast in time, but
+    arrive after the deadline. The first is counted as of its own time, or the vote would expire before the second.
     """
     at = step.at if at is None else min(at, step.at)
     # Refer the call of a tool, or a queue's change, to a person if agents may no longer decide it alone.
@@ -827,8 +827,10 @@ def settle(step: Step, id_: str, at: float | None = None) -> None:
     if opinion.verdict in (Verdict.YES, Verdict.NONE):  # NONE: no rule of the policy applies, so none objects
         approve(step, proposal, opinion.text)
         approved_proposal = step.state.proposals[id_]
+        # With `apply_from=`, it first waits for some nodes to end, and is applied by a later step.
         if not still_awaited_nodes(step.state, approved_proposal):
-            rules_for(approved_proposal).apply(step, voters(proposal))
+            proposal_kind = rules_for(approved_proposal)  # a change of the graph, a call of a tool, and so on
+            proposal_kind.apply(step, voters(approved_proposal))
     elif opinion.verdict is Verdict.NO and opinion.expired:
         end(step, ev.ProposalExpired, id_, opinion.text, "the deadline")
     elif opinion.verdict is Verdict.NO:
