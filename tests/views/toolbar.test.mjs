@@ -9,6 +9,8 @@ const NOTEBOOKS = [
   ["table = pd.read_csv('sales.csv')\ntable.plot()", false],
   ["model.fit(X, y)\nprint(model.score(X_test, y_test))", true],
   ["accuracy = sum(answer == label for answer, label in pairs) / len(pairs)", true],
+  ["(tickets['text'].apply(ask) == tickets['queue']).mean()", true],
+  ["PROMPT = 'Sort this ticket: {text}'\nhits = sum(ask(text) == label for text, label in rows)", true],
   ["lab = hx.Lab()\nrun = lab.start(hx.Dag.of(fit, score))", false],
   ["model.fit(X, y)\nhx.improve(lab=hx.Lab(pool='inline'))", true],
   ["report = hx.check()", true],

@@ -3,7 +3,7 @@
 export type VerbName = "check" | "improve";
 
 /** The words of `_MAY_SCORE` in judge/plain_files/source/living_graph.py, and those with which prompts are graded. */
-const MAY_SCORE = /fit|train|predict|score|eval|valid|error|loss|accura|correct/i;
+const MAY_SCORE = /fit|train|predict|score|eval|valid|error|loss|accura|correct|metric|prompt|\.mean\(/i;
 const OPENS_LAB = /\b(hx|hexdag_lab)\.Lab\(/;
 
 /** Whether code has a call without a file, at the start of a line or of an assignment. */
