@@ -420,16 +420,18 @@ class Dag:
             change = rebased
         # Remove old edges first and add new ones last, so that no intermediate graph is invalid.
         edit = self._edit()
-        old_edges = [edge for edge, wires in change.edges.items() if wires.old is not None]
+        old_edges = [edge for edge, edge_change in change.edges.items() if edge_change.old is not None]
         edit.unlink_all(old_edges)
-        for name, node in change.nodes.items():
-            if node.new is None:
+        for name, node_change in change.nodes.items():
+            if node_change.new is None:
                 edit.drop(name)
-            elif node.old is None:
-                edit.add(node.new, ())
+            elif node_change.old is None:
+                edit.add(node_change.new, ())
             else:
-                edit.respec(node.new)  # replaces the spec, and keeps the node's edges
-        new_wires = [(down, wires.new) for (_, down), wires in change.edges.items() if wires.new is not None]
+                edit.respec(node_change.new)  # replaces the spec, and keeps the node's edges
+        new_wires = [
+            (down, edge_change.new) for (_, down), edge_change in change.edges.items() if edge_change.new is not None
+        ]
         edit.link_all(new_wires)
         return self._edited(edit)
 

@@ -176,7 +176,7 @@ def _follow_pool(step: Step, message: ms.Message) -> None:
 
 def _wake_if_needed(step: Step) -> None:
     """Wake a resting run if the step has given it work again. Otherwise only bring its status up to date."""
-    # `Publish` sends a version of the graph to the pool, which keeps none while the run rests.
+    # The pool keeps no version of the graph while the run rests, so drop each `Publish`. `_wake` sends all versions.
     step.effects = [effect for effect in step.effects if not isinstance(effect, ef.Publish)]
     state = step.state
     # A queue's stages never settle, so a finished queue would always seem to have nodes left.
@@ -425,7 +425,8 @@ def _apply_proposals(step: Step) -> None:
     # Go on with the tests of proposals on a queue's past cases. The end of a test may apply its proposal.
     if step.state.case_tests.recent:
         jobs.dispatch(step)
-    # `_follow_up` would be too late: this dispatch has to start the nodes whose hold ends, since no other may come.
+    # End holds now, so that this dispatch submits their nodes. `_follow_up` only runs after the submissions, and the
+    # next dispatch needs another message, which may never come.
     if step.events:
         aftermath.follow_proposals(step)
         turns.drop_needless_turns(step)

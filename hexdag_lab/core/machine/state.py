@@ -304,14 +304,14 @@ class RunState(NamedTuple):
         return sum(self.proposals[id_].call is None for id_ in self.open)
 
     def policy_for(self, proposal: Proposal) -> Policy:
-        """Return the policy that decides a proposal: the run's own, except for notes, calls of tools and old rules."""
+        """Return the policy that decides a proposal, which is usually the run's own."""
         # `noted` has the nodes that get a new note; `notes` also has those whose note is taken back.
         sends_note = proposal.changeset.notes and proposal.changeset.noted
         voters = proposal.electorate  # None until the vote opens
-        # The node's own agent has no vote on a note, so drop the rules that the voters cannot meet without it.
+        # The node's own agent has no vote on a note, so drop the parts of the policy that cannot be met without it.
         if sends_note and voters is not None:
             return without_agents(self.policy, voters)
-        if self.earlier_rules:
+        if self.earlier_rules:  # a queue's policies or catalog were replaced, perhaps after this vote had opened
             return self._policy_after_new_rules(proposal)
         is_tool_call = proposal.call is not None
         return self.tools.vote_on(proposal) if is_tool_call else self.policy
@@ -426,10 +426,11 @@ class RunState(NamedTuple):
         return self.since + self.budget.seconds - self.ran
 
     def _vote_deadlines(self, now: float) -> list[float]:
-        """Return the next deadline of each vote that is under way."""
+        """Return the next deadline of each vote that is under way. For `now`, see `next_due`."""
         times = []
-        for id_ in self.timed:
+        for id_ in self.timed:  # the open proposals that may have a deadline
             proposal = self.proposals[id_]
+            # A proposal has an electorate once its vote opens. The vote is suspended while a person's edit is open.
             if proposal.state is ProposalState.OPEN and proposal.electorate and not self.is_suspended(proposal):
                 times += self._deadline(proposal, proposal.electorate, now)
         return times

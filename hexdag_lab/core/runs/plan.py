@@ -205,7 +205,7 @@ class _Planner:
                 self.rerun.add(name)
             else:
                 self.refusals.append(_not_settled(name, record))
-            if name in self.new:
+            if name in self.new:  # a removed node has no dependents
                 self._plan_below_new_result(name)
 
     def _plan_below_new_result(self, name: str) -> None:
@@ -222,6 +222,7 @@ class _Planner:
     def plan_notes(self) -> None:
         """Restart or rerun the nodes that must read their changed notes. Refuse a note that would never be read."""
         changeset = self.changeset
+        # Leave out the nodes that earlier steps have planned: they start again anyway, or will not run at all.
         unplanned_nodes = changeset.notes.keys() - changeset.results.keys() - self.reopened - self.cancel
         for name in unplanned_nodes:
             record = self.record_of(name)
@@ -412,8 +413,8 @@ def _finished(name: str, removed: bool) -> Refusal:
 RecordOf = Callable[[str], NodeRecord | None]
 
 
-def _repeats_for_cleanup(dag: Dag, starting_nodes: set[str], record_of: RecordOf, cleanups: Iterable[str]) -> set[str]:
-    """Return the further nodes that must run again with `starting_nodes`, because a clean-up node has already begun.
+def _repeats_for_cleanup(dag: Dag, planned_nodes: set[str], record_of: RecordOf, cleanups: Iterable[str]) -> set[str]:
+    """Return the further nodes that must run again with `planned_nodes`, because a clean-up node has already begun.
 
     Take `start_db -> query -> stop_db`, where `start_db` has `effects=True` and `stop_db` is a clean-up node. If
     `query` runs again after `stop_db`, the database is gone. So `start_db` runs again first, and `stop_db` afterwards.
@@ -427,7 +428,7 @@ def _repeats_for_cleanup(dag: Dag, starting_nodes: set[str], record_of: RecordOf
         cleanup: {name for name in ancestors if dag.entries[name].spec.effects and _has_result(record_of(name))}
         for cleanup, ancestors in ancestors_of.items()
     }
-    starting_nodes = {name for name in starting_nodes if name in dag}
+    starting_nodes = {name for name in planned_nodes if name in dag}  # a removed node does not run
     # Blocked nodes below the starting ones will now get to run too.
     starting_nodes |= {name for name in dag.below(*starting_nodes) if is_blocked(record_of(name))}
     # Walk up from the starting nodes, and collect the upstreams that they need again.

@@ -214,7 +214,7 @@ def _add_to_portion(
 
 
 def _may_submit(state: RunState, name: str, lane: str, last_wave: int | None) -> bool:
-    """Return whether a node that comes out of the queue `lane` may be submitted now.
+    """Return whether a node that comes out of `lane` may be submitted now.
 
     `last_wave` is the last wave that may run. It is None unless the run has schedule="waves".
     """
@@ -223,9 +223,9 @@ def _may_submit(state: RunState, name: str, lane: str, last_wave: int | None) ->
         return False
     if record.unsent or record.due is not None:  # it waits for an upstream to be submitted, or for its next retry
         return False
-    if record.state not in (NodeState.WAITING, NodeState.READY):
+    if record.state not in (NodeState.WAITING, NodeState.READY):  # it is suspended or settled
         return False
-    if is_stage(state, name):  # a stage runs once for each case of its queue, and never as a node
+    if is_stage(state, name):  # a stage of `lab.queue` runs once for each case, and is never submitted itself
         return False
     spec = state.dag.entries[name].spec
     if lane_of(state, spec) != lane:  # the node has changed since it was queued
@@ -527,7 +527,8 @@ def started(step: Step, message: ms.Started) -> None:
         worker=message.worker,
         why=why,
         repeat=message.repeat,
-        replays=has_effects,  # marks that such a node gets its recorded answers, which up to release 0.6 it did not
+        # A node with effects gets its recorded answers from models again. In journals up to release 0.6 it did not.
+        replays=has_effects,
     )
 
 
@@ -679,7 +680,7 @@ def suspended(step: Step, message: ms.Suspended, record: NodeRecord) -> None:
 def pool_changed(step: Step, message: ms.PoolChanged) -> None:
     """Record the pool's capacity if it has changed, unless the run rests."""
     state = step.state
-    if state.resting:
+    if state.resting:  # the leader sends it the latest capacity when it wakes
         return
     old_capacity = (state.slots, state.lookahead, state.capabilities, state.regions)
     new_capacity = (message.slots, message.lookahead, message.capabilities, message.regions)

@@ -50,6 +50,7 @@ def recount_upstreams(state: RunState, names: Iterable[str]) -> RunState:
         _, name = heappop(pending_nodes)
         old_record = nodes[name]
         new_record = _recount_node(dag, nodes, name, old_record)
+        # This may queue a node that is settled or queued already. A dispatch drops such an entry when it comes out.
         if not new_record.submitted and not new_record.unsent:
             nodes_to_queue[name] = None
         if new_record == old_record:
@@ -93,7 +94,8 @@ def _with_derived_state(
     why_blocked = _why_blocked(entry, nodes)
     # A void upstream has no result, because it was skipped, or is optional and has failed.
     why_skipped = lacks(entry, nodes) if any(up.void for up in upstreams) else ""
-    # If there is a reason for both, a node that is skipped already stays so. Any other node is blocked.
+    # If there is a reason for both, the node is blocked. But a skipped node stays skipped while its input is missing:
+    # it counts as finished, so its dependents may have run.
     stays_skipped = why_skipped and record.state is NodeState.SKIPPED
     if why_blocked and not stays_skipped:
         return record._replace(state=NodeState.BLOCKED, why=why_blocked, declined=False)
