@@ -601,7 +601,7 @@ class Run:
             change: A changeset, or a graph that was made from a version of this run.
             by: The proposer. Defaults to the lab's owner.
             reason: Why the change is wanted, for the voters.
-            priority: The order in queue and inbox, higher first.
+            priority: Orders the open proposals, as in the inbox: higher first.
             apply_from: When an approved change is applied: "now"; "after:NODE", when that node is done; or "wave", when
                 the current wave is done.
             in_reply_to: An earlier proposal of the same proposer that this one replaces.
@@ -1688,8 +1688,10 @@ class Run:
     def feed(self) -> Feed:
         """The `Feed` with the run's latest state and its events. Raises if the run was deleted.
 
+        If the run follows this notebook (see `follow`), reading this in a cell first proposes the pending edits,
+        because a cell must see the effect of the cells that ran before it.
+
         :meta private:"""
-        # If the run follows this notebook (see `follow`), a cell must see the edits of the cells that ran before it.
         notebook_graph = live_graph_of(self._connection, self.id)
         if notebook_graph is not None and in_cell():
             notebook_graph.update()

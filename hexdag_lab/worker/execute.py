@@ -176,6 +176,7 @@ class _Attempt:
     ) -> None:  # fmt: skip
         self._task, self._upstream, self._send, self._services = task, upstream, send, services
         self._cell, self._stopwatch = cell, stopwatch
+        # In a sandbox there are no `answers` from the lab, and `services.broker` takes the model calls instead.
         # Model calls count as private until the code is loaded, since only the code tells if it has `preview=False`.
         self._calls = None if services.answers is None else calls_of(task, send, services, is_private=True)
         # A safe point is a checkpoint or a `yield`, at which the lab may move the attempt to another worker.
@@ -233,7 +234,7 @@ class _Attempt:
             with imports, file_watch, recording_steps(scope, services):
                 if task.each is None:
                     with _explaining_stand_ins(scope, arguments):
-                        value = _call_without_listeners(loaded, task, arguments, ctx, services, file_watch)
+                        value = _call_without_listening_items(loaded, task, arguments, ctx, services, file_watch)
                 else:
                     value = _call_map(
                         loaded, arguments, earlier_items, ctx, self._safe_points, services, file_watch, send
@@ -479,12 +480,12 @@ def _node_scope(
     # `preview=False` hides a node's result, so its calls must not be shown either.
     is_private = loaded.preview is False
     if calls is not None:
-        calls.is_private = is_private
+        calls.is_private = is_private  # they were private while the code was loaded
     read_input_ids = partial(_input_ids, task, loaded, classes, upstream, services)  # only a tool call needs them
     steps = AttemptSteps(task, calls, services.withdrawal, classes, read_input_ids, log, is_private, task.is_exclusive)
     is_study_code = task.confined is not None
-    if not is_study_code:
-        steps.notify = send  # lets the steps send warnings to the user
+    if not is_study_code:  # nobody has approved a study's code, and its warnings are not shown in the user's process
+        steps.notify = send
     model_recorder = services.broker if calls is None else calls.scope
     return StepScope(steps, model_recorder)
 
@@ -504,18 +505,19 @@ def _explaining_stand_ins(scope: StepScope, arguments: dict[str, Any]) -> Iterat
         raise ExplainedFailure(scope.stand_ins.explain(failure_of(error), arguments)) from None
 
 
-def _call_without_listeners(
+def _call_without_listening_items(
     loaded: LoadedCode, task: Task, arguments: dict[str, Any], ctx: RunContext, services: WorkerServices, watch: Watch
 ) -> Any:
-    """Call the node, without those items of its inputs that have no result because they would wait for a message.
+    """Call the node, and leave the listening items out of its inputs.
 
-    In a dry run or a trial no message can come, so an upstream map only marks an item that calls `ctx.receive()`.
+    An item of an upstream map *listens* if it waits in `ctx.receive()`. In a dry run or a trial no message can come,
+    so the map has put the mark `WOULD_LISTEN` in the place of that item's result. The node must not take it for one.
     """
     if not task.gets_no_messages:
         return _call_node(loaded, task, arguments, ctx, services, watch)
     inputs = listening_items.PlainInputs(arguments)
     value = _call_node(loaded, task, inputs.arguments, ctx, services, watch)
-    return inputs.completed(value)  # puts the marks back into a result by key, for the next map
+    return inputs.completed(value)  # a dict with the same keys gets the marks back, for the next map
 
 
 def _call_node(
@@ -674,7 +676,7 @@ def _deliver_result(
     def report(result: ValueRef) -> None:
         send(make_report(time.time(), task.node, task.fence, result=result, worker=services.worker))
 
-    is_stored_by_default = task.durable is None and services.keep is not None
+    is_stored_by_default = task.durable is None and services.keep is not None  # `keep` writes to the blob store
     # A node with side effects must not run again if its worker dies, so its result cannot wait to be stored.
     is_stored_first = task.durable or (is_stored_by_default and task.effects)
     if listing is not None:  # a poll reports the list of its cases instead of its value

@@ -92,7 +92,10 @@ class _Link:
 
 
 def calls_of(task: Task, send: SendMessage, services: WorkerServices, *, is_private: bool = False) -> AttemptCalls:
-    """Return the object that records an attempt's calls of models, linked to the lab that grants each call."""
+    """Return the object that records an attempt's calls of models, linked to the lab that grants each call.
+
+    `is_private` is for a node with `preview=False`, whose calls must not be shown either.
+    """
     link = _Link(task, send, services)
     functions = LabLink(
         link.report,
@@ -112,7 +115,7 @@ def calls_of(task: Task, send: SendMessage, services: WorkerServices, *, is_priv
         # The lab notes each route (address and model) that a node calls, and later lets a study's experiments call only
         # those. A trial of a proposal must not add to that list, because nobody has approved its code yet.
         notes_routes=task.kind.is_real,
-        may_wait=task.is_in_run,
+        may_wait=task.is_in_run,  # as for more budget; a trial or a study waits for nobody
     )
     # If the budget runs out, a node with `effects=True` waits on its worker, since a restart could repeat an effect.
     calls.may_have_acted = task.effects
@@ -120,7 +123,7 @@ def calls_of(task: Task, send: SendMessage, services: WorkerServices, *, is_priv
 
 
 def _lend_slot_while_idle(attempt: AttemptSteps, calls: AttemptCalls, slot_claim: SlotClaim) -> None:
-    """Let other attempts use this attempt's slot while it is idle, that is, while all of its steps wait.
+    """Install a callback that lends the attempt's slot to others while it is idle, that is, while all its steps wait.
 
     If the node seeds the global random generators, their states are saved meanwhile, because the others may draw.
     """
@@ -140,7 +143,8 @@ def _lend_slot_while_idle(attempt: AttemptSteps, calls: AttemptCalls, slot_claim
                 restore = generator_restores.pop()
                 restore()
 
-    # Note whether it holds a counted capability, such as one of two GPUs, which other attempts may be waiting for.
+    # Others may need a counted capability that it holds, such as one of two GPUs. With this flag, a question in the
+    # node's own code ends the attempt, instead of waiting in place for the answer.
     attempt.holds_scarce |= bool(slot_claim.scarce)
     calls.waits.on_idle = on_idle
 
@@ -200,5 +204,5 @@ def recording_steps(scope: StepScope, services: WorkerServices) -> Iterator[None
             calls.may_wait = False
             calls.waits.on_idle = lambda is_idle: None
             calls.flush()
-        attempt.join_waiting_threads()
+        attempt.join_waiting_threads()  # if a step has ended the attempt, lets them run their `finally` blocks
         scope.raise_if_ended()

@@ -314,6 +314,7 @@ class Connection:
             own_answer = self._decide_if_leaderless(run, message)
             if own_answer is not None:  # the queue had no leader, so this process has decided
                 return own_answer
+        # A command that can be decided here needs no new leader: `_sign_and_send` decides it if the leader is gone.
         if not self._can_decide_here(run, message) and not self.has_leader(run):
             can_start_leader = self._entrance.launch is not None
             if not can_start_leader:
@@ -345,7 +346,7 @@ class Connection:
             if not isinstance(message, DECISIONS):
                 raise
             state = self._catch_up(run)
-            signed_message = self._entrance.keys.signed(state, message)
+            signed_message = self._entrance.keys.signed(state, message)  # only for the check; it is not sent again
             refuse_unled(state, run, signed_message)  # raises what a leader would, say if the vote is over by now
             return BallotSaved(run)
         if not self.leads:  # the answer may come before its events, and the caller must see what the command has done

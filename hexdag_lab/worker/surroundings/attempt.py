@@ -69,6 +69,7 @@ def execute_watched(
                 return dry_job.DryJob(task, send, services).run(attempt)
             if is_walker:
                 return walker.walk(task, send, services)
+            # Only this path warns of draws and changed globals. A walker compares the addresses after each stage.
             return execute(task, code, upstream, watch.send_after_warnings, services)
     finally:
         run_code.reset(token)
@@ -97,6 +98,8 @@ class _ProcessWatch:
         self._draws.watch(_references_of(loaded.fn, search=mentions_random))
         if self._slot_claim is not None:  # attempts that share its slot need to know whether it seeds the generators
             self._slot_claim.habits = partial(_habits_of, loaded.fn)
+        # In a notebook, each rerun must get the globals as the cells define them, so look for changes to them. If the
+        # attempt is not alone, other code may change them meanwhile, and the comparison would say nothing about it.
         if self._alone and task.in_notebook:
             self._variables.watch(loaded)
         if self._wanted is not None:  # warn of settings that a worker only gets from another node's `setup=`
@@ -210,6 +213,7 @@ class VariableWatch:
             elif new_values != old_values:
                 load.forget(loaded)
                 for (namespace, name), value in new_values.items():
+                    # Name only data, since other objects may change just by being used.
                     if value.is_data and value != old_values.get((namespace, name)):
                         changed_names.add(name)
         return sorted(changed_names)
