@@ -257,7 +257,8 @@ def _restart_vote(
 def _needed_new_vote(step: Step, proposal: Proposal, rebased: Changeset, effect: Effect) -> NewVote | None:
     """Return the vote that an approved change needs, now that it has `effect`; None if its approval stands."""
     assert proposal.electorate is not None
-    is_same_change = rebased.digest == proposal.changeset.digest  # else see `vote_on_larger_effect`, below
+    # A change that differs from the one that was voted on is left to `vote_on_larger_effect`, below.
+    is_same_change = rebased.digest == proposal.changeset.digest
     if is_same_change and discards_unforeseen_work(step.state, proposal, effect.losses):
         return NewVote("it now throws away other work than was voted on")
     if why := _why_ballots_fall_short(step, proposal, rebased, effect):
@@ -393,9 +394,10 @@ def _withdraw_obsolete_attempts(step: Step, rebased: Changeset, effect: Effect) 
     discarded_nodes = [name for name in (*effect.restart, *effect.cancel, *effect.rerun) if name in state.nodes]
     # Other nodes were merely submitted too early, because the change alters them or a node above them.
     early_nodes = _submitted_too_early(state, rebased)
+    # So were the nodes below all of these, and below a node whose result or notes the change alters.
     dependent_nodes = step.submitted_below([*discarded_nodes, *early_nodes, *rebased.results, *rebased.notes])
     withdrawn_nodes = sorted({*early_nodes, *dependent_nodes} - set(discarded_nodes))
-    # `recall` only tells the pool. Of the two groups, the discarded nodes are journaled later, by `VersionCommitted`.
+    # `recall` only tells the pool, so an event has to follow. For the discarded nodes, that is `VersionCommitted`.
     if withdrawn_nodes:
         step.recall(withdrawn_nodes)
         step.emit(ev.AttemptsWithdrawn, nodes=tuple(withdrawn_nodes), why=f"changed in v{state.version + 1}")
@@ -410,7 +412,7 @@ def _submitted_too_early(state: RunState, change: Changeset) -> set[str]:
     # A map (it has `each`) is submitted with its finished items. They no longer count if people's notes to it change.
     maps_with_new_notes = [name for name in change.notes if name in nodes and state.dag.nodes[name].each is not None]
     altered_nodes = {*rewired_nodes, *change.nodes, *change.results, *input_readers, *maps_with_new_notes}
-    # Those that have begun are left to the change's `running=`.
+    # If an altered node has begun, the change's `running=` says what happens to it.
     queued_nodes = {name for name in altered_nodes if name in nodes and _is_queued_in_pool(state, name)}
     # The pool passes results on by itself, so a node may even be running while the lab still counts its upstreams as
     # unfinished (`unmet`). If such a node is rewired, it may be working on an input that it no longer has.

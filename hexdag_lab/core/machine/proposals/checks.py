@@ -103,6 +103,7 @@ def _input_checks(state: RunState, rebased: Changeset) -> list[Check]:
     assert target is not None
     inputs = inputs_after(state.inputs, rebased)
     # A queue passes each case to the parameter that is named like its source, so that name counts as an input.
+    # The exception is a source that is a node of the graph.
     if state.queue is not None and state.queue.terms.source not in target:
         inputs = inputs.updated({state.queue.terms.source: NOTHING})
     affected_nodes = {*rebased.added, *rebased.changed, *(down for _, down in rebased.edges)}
@@ -229,6 +230,7 @@ def _repetition_checks(state: RunState, seat: Seat, proposal: Proposal) -> list[
 def _cost_checks(state: RunState, seat: Seat, proposal: Proposal) -> list[Check]:
     """Return a failed check if an agent would exceed its cap on cost; its applied and open proposals count too."""
     limit = seat.limits.cost
+    # A change that costs nothing passes, even if the agent is over its cap already.
     if limit is None or proposal.effect is None or not proposal.effect.cost:
         return []
     total = proposal.effect.cost
@@ -349,6 +351,7 @@ def _budget_checks(
     if limits is None:
         return []
     # A budget may limit the cost of one item. A map whose items each cost more than that could run none of them.
+    # In a queue, the limit is for a whole case, and `failure_before_stage` checks it before each stage.
     if state.queue is None and (refusal := refusal_of_maps(limits, rebased.new_specs.values())):
         return [Check("budget", False, refusal.message, "", refusal.fix)]
 
@@ -406,7 +409,7 @@ def refusal_of_apply_from(state: RunState, apply_from: str) -> Refused | None:
     kind, _, node = apply_from.partition(":")
     if kind != "after":
         text = f"{apply_from!r} is not a time at which a change can be applied"
-    elif node in state.nodes or node in state.gone:
+    elif node in state.nodes or node in state.gone:  # a removed node counts as ended, so nothing waits for it
         return None
     else:
         text = f"there is no node {node!r} to wait for"

@@ -27,10 +27,12 @@ def conflict_over_reused_name(state: RunState, proposal: Proposal) -> Conflict |
     change = proposal.changeset
     base_dag = state.versions[proposal.base - 1].dag
     later_versions = state.versions[proposal.base :]
+    # The rebase finds the other conflicts: over a node that the change itself edits, and over one that is missing now.
     connected_nodes = {name for edge in change.edges_added for name in edge if name not in change.nodes}
     for name in sorted(connected_nodes):
         if name not in base_dag or name not in state.dag:
             continue
+        # A node that has come back unchanged is still the one that the proposer meant.
         is_different = base_dag.nodes[name].digest != state.dag.nodes[name].digest
         if is_different and any(name not in version.dag for version in later_versions):
             return Conflict("remove-vs-change", (name,), "connects it", "it was replaced by another node")

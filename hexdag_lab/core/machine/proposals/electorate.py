@@ -212,7 +212,8 @@ def _nodes_needing_person(state: RunState, proposal: Proposal) -> tuple[str, ...
         if is_source_text or is_risky_operation or spec.code.has_new_prompt:
             risky_nodes.add(name)
     risky_nodes.update(acting_tasks(state, proposal))  # tasks for agents that can act without a vote
-    # Only a person may allow side effects to be repeated. A change can ask for that, and a planner's can also imply it.
+    # Every agent needs a person to repeat finished actions, with `actions=True`. A planner also needs one whenever a
+    # node with side effects may run a second time. Other agents do only in the cases of `with_rerun_risks`.
     risky_nodes.update(proposal.changeset.repeats_actions)
     if proposer is not None and proposer.plans:
         risky_nodes.update(_repeated_effects(state, proposal))

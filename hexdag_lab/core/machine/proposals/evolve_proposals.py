@@ -93,7 +93,8 @@ def _move_proposal(to: ProposalState, state: RunState, event: ev._Moved) -> RunS
         changes |= {"decided_at": event.at, "decided_by": event.by}
     state = _with_proposal(state, id_, **changes)
 
-    # `unapplied` lists each change of the graph from its first approval until it is applied.
+    # `unapplied` lists each change of the graph from its first approval until it is applied. A change that fails
+    # after its approval stays listed, so that `lost_proposals` can name the approved work that never came.
     if to is ProposalState.APPROVED and proposal.changes_graph and id_ not in state.unapplied:
         state = state._replace(unapplied=(*state.unapplied, id_))
     if to is ProposalState.APPLIED:

@@ -82,7 +82,8 @@ class _NodeRecords:
         """Create the records of the nodes that the change adds."""
         for name in self.event.changeset.added:
             # If a removed node had this name, the new node continues its fence and its counts of executions (`begun`,
-            # `earlier`). Otherwise, a late report of the removed node could count for the new one.
+            # `earlier`). Otherwise, a late report of the removed node could count for the new one. Any other node
+            # starts at the run's own fence, above which all its attempts are numbered.
             prior = self.gone.get(name) or NodeRecord(fence=self.old_state.fence)
             record = NodeRecord(version=self.event.version, fence=prior.fence, begun=prior.begun, earlier=prior.earlier)
             self.nodes = self.nodes.set(name, record)
@@ -177,7 +178,7 @@ def _with_version(state: RunState, dag: Dag, event: ev.VersionCommitted) -> RunS
 
 
 def _update_scheduler(state: RunState, change: Changeset, reopened_nodes: set[str]) -> RunState:
-    """Return the state in which the scheduler's queue and counts fit the new graph."""
+    """Return the state in which the scheduler's ready nodes and counts fit the new graph."""
     dag = state.dag
     # A node's rank is the length of the longest chain below it. Nodes of a higher rank are submitted first.
     new_ranks = rank_changes(state.ranks, dag, {up for up, _ in change.edges}.union(change.nodes))
@@ -188,7 +189,7 @@ def _update_scheduler(state: RunState, change: Changeset, reopened_nodes: set[st
     rewired_nodes = {down for _, down in change.edges}
     nodes_to_recount = {name for name in (*change.nodes, *rewired_nodes, *new_ranks) if name in dag}
     nodes_to_recount.update(reopened_nodes, change.results)
-    if state.schedule == "waves":  # the queue is in the order of waves, and any node may be in another wave now
+    if state.schedule == "waves":  # ready nodes are ordered by wave, and any node may be in another wave now
         nodes_to_recount = set(dag.entries)
     state = recount_upstreams(state, with_downs(dag, nodes_to_recount))  # `with_downs` adds the direct dependents
 
@@ -207,7 +208,7 @@ def _with_applied_change(state: RunState, event: ev.VersionCommitted) -> RunStat
     Another proposal may have added some of them first. The change that was voted on remains in `Proposal.first`.
     """
     proposal = state.proposals.get(event.proposal)
-    if proposal is None:
+    if proposal is None:  # a trial can try out a change without a proposal
         return state
     voted_change = proposal.changeset
     # A rebase drops the parts that the graph has already, so equal sizes mean that it has dropped none.
@@ -289,6 +290,7 @@ def _reasons_for_staleness(state: RunState, dag: Dag, event: ev.VersionCommitted
     renewed_nodes = {*reopened, *change.results}  # they run again, or get a result from the change
     for name in sorted(renewed_nodes):
         reasons |= _stale_dependents(state, dag, name, change.results.get(name))
+    # An edge that goes away with a removed node makes nothing stale: the nodes below keep their results as they are.
     for name in sorted({down for up, down in change.edges if up in dag and down in dag}):
         reasons[name] = f"its inputs were changed in v{event.version}"
     for name in change.changed:

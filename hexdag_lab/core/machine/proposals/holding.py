@@ -22,6 +22,7 @@ def begin_holds(step: Step) -> None:
 
     A hold makes the nodes below the event's node wait, so that the agent can still propose to change them.
     """
+    # A run that rests has no node left to hold, and one that is ending runs only its clean-up.
     if step.state.resting or step.state.ending is not None:
         return
     for seat in holders(step.state):

@@ -172,14 +172,14 @@ def _simulate(state: RunState, rebased: Changeset, change_plan: Plan, seed: str,
     measured_pace = Pace(state.dag, state.nodes.items())
     draws = Draws(measured_pace, seed, draws_for(len(target)))
     added_specs, spared_specs = added_and_spared_specs(state, rebased, change_plan)
-    reopened_nodes = reopened(state, target, change_plan)  # these run from their beginning after the change
+    nodes_to_run = reopened(state, target, change_plan)  # these run from their beginning after the change
     slots = max(1, state.slots)  # how many nodes can run at once
 
     # `load` sums the seconds and the costs of some nodes, and `makespans` gives the seconds until the run ends. Each
     # list has one value for each simulation, and `spread` reduces a list to its P50 and P90.
     added_seconds, added_costs = load(added_specs, draws)
     ends_without = makespans(state.dag, state.nodes.get, (), slots, at, draws)
-    ends_with = makespans(target, state.nodes.get, reopened_nodes, slots, at, draws)
+    ends_with = makespans(target, state.nodes.get, nodes_to_run, slots, at, draws)
     _, spared_costs = load(spared_specs, draws)
     return Estimate(
         later=spread(after - before for before, after in zip(ends_without, ends_with, strict=True)),

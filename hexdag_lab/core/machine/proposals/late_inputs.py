@@ -22,6 +22,7 @@ def with_rerun_risks(state: RunState, proposal: Proposal, effect: Effect, electo
     proposer = state.seats.get(proposal.by)
     is_person = proposer is not None and proposer.human
     # Only implied reruns count, as when a finished node gets a further input. `effect.reopened` has those nodes.
+    # A rerun that the change asks for is left to the policy, and to `_nodes_needing_person`.
     if is_person or not effect.reopened:
         return replace(electorate, repeated=(), often_rerun=())
     rerun_nodes = sorted({*effect.rerun, *effect.restart})  # these include the nodes below the reopened ones

@@ -65,12 +65,12 @@ def with_present_code(state: RunState, proposal: Proposal) -> Changeset | Confli
         return Conflict("both-changed", change.touches, "has a function's old code", f"it was reloaded, and {error}")
     if not updated_nodes:
         return change
-    change = _with_nodes(change, updated_nodes)
+    updated_change = _with_nodes(change, updated_nodes)
     if not is_reload:
-        return change
-    # Nodes may have been added with the old code during the vote, and the reload has to take them in now. Its new vote
-    # is based on the present version, where those nodes would look as if the proposer had left them out on purpose.
-    return with_late_nodes(state, change, proposal)
+        return updated_change
+    # The updated reload gets a new vote, and the present version becomes its base. A node of the base that a reload
+    # leaves out counts as left out on purpose. So take in now the nodes that were added with the old code meanwhile.
+    return with_late_nodes(state, updated_change, proposal)
 
 
 def _without_renewed_operations(state: RunState, change: Changeset) -> Changeset:

@@ -113,11 +113,11 @@ def _refusal_of_sender(state: RunState, message: ms.Propose, at: float) -> Refus
     # Only an orchestrator may propose to end the run. Strangers are told that too, since joining would not be enough.
     if isinstance(message.steers, End) and (refusal := refusal_to_steer(state, message.by)) is not None:
         return refusal
-    # Any other proposal, even of a move or of new rules, may come from each member who is not an observer.
+    # Otherwise, each member who is not an observer may propose, even a move or new rules.
     seat = _acting_seat(state, message.by, "propose")
     if isinstance(seat, Refused):
         return seat
-    # The exception is a study, whose budget agents then spend without further votes.
+    # Only a person may open or extend a study, because agents then spend its budget without further votes.
     if isinstance(message.steers, StudyTerms | StudyExtension) and not seat.human:
         verb = "open" if isinstance(message.steers, StudyTerms) else "extend"
         text = f"only a person may {verb} a study, not {message.by}"

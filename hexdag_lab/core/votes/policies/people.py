@@ -165,7 +165,7 @@ def opinion_of(policy: Policy, ballots: Ballots, electorate: Electorate, now: fl
         now = electorate.opened_at
 
     # If the lab or an agent asks for more budget (`needs_yes`) and no rule applies, people decide. Otherwise, the
-    # request would pass unopposed.
+    # request would pass unopposed. The policy is asked as of the opening, so that a passed deadline is no such rule.
     if electorate.needs_yes and policy.evaluate(ballots, electorate, electorate.opened_at).verdict is Verdict.NONE:
         return _opinion_of_people(policy, ballots, electorate, now)
     # A vote on more money falls to the owner if no agent can answer, since agents pay for their votes from the budget.
