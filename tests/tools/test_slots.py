@@ -155,7 +155,7 @@ def test_a_wait_stays_if_another_worker_is_free(any_lab, book, monkeypatch):
     run = start(any_lab, WAITERS["sync"], book=book)
     suspended(run)
     taken = run.nodes["work"].worker
-    monkeypatch.setattr(DaskPool, "_preferred_worker", lambda self, task: self._table.address(taken))  # as Dask may
+    monkeypatch.setattr(DaskPool, "_choose_worker", lambda self, task: self._table.address(taken))  # as Dask may
     assert result(start(any_lab, other), "other") == "done"
     approve(any_lab)
     assert result(run) == 1

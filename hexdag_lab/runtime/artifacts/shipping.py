@@ -137,7 +137,7 @@ class Shipping:
                 return spec.shipped(self._put(pack(spec)))
             self._renew_code(spec.blob, checked_blobs)  # if the blob is already lost, the node will fail and say so
             return self.with_classes(spec)  # adds the classes of new parameters to the stored code
-        if (cached_code := self._reusable_code(spec, checked_blobs)) is not None:
+        if (cached_code := self._reuse_code(spec, checked_blobs)) is not None:
             return spec.shipped(cached_code.reference, cached_code.source)
         spec, data = _pack_consistently(spec)
         reference = self._put(data)
@@ -149,8 +149,8 @@ class Shipping:
             self._cache(key, _StoredCode(_functions(spec), reference, source))
         return spec.shipped(reference, source)
 
-    def _reusable_code(self, spec: NodeSpec, checked_blobs: set[str]) -> _StoredCode | None:
-        """Return the cached code of a spec, unless its globals have changed since, or its blob is lost."""
+    def _reuse_code(self, spec: NodeSpec, checked_blobs: set[str]) -> _StoredCode | None:
+        """Return a spec's cached code, and renew its blob. None if it is not cached, is out of date, or is lost."""
         key = _cache_key(spec)
         cached_code = self._known.get(key) if key else None
         if cached_code is None or not self._matches_globals(cached_code.reference, spec, checked_blobs):

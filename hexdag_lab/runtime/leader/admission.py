@@ -74,7 +74,8 @@ def _check_fields(message: ms.Message) -> ms.Message:
         raise SchemaError(f"{type(message).__name__}.at must be a time in unix seconds, not {message.at}")
     # A proposal to move a node to another worker has the details in `steers`, which need a check of their own.
     if isinstance(message, ms.Propose) and isinstance(move := message.steers, Move):
-        if move.grace == inf:  # a valid time to wait for the node's next checkpoint, but `checked` refuses infinity
+        # It may wait forever for the node's next checkpoint. `checked` refuses infinity, so check a copy without that.
+        if move.grace == inf:
             move = replace(move, grace=0.0)
         checked(move)
     return message

@@ -109,6 +109,7 @@ class Batch:
         """Return what the batch's commit writes: the values to put by key, and the rows to append by stream.
 
         A run's journal has a hash chain, which shows if somebody changes it. `links` has the last link of each chain.
+        The new last links are recorded in `self.links`, which the controller takes over once the commit has succeeded.
         """
         appends, puts = dict[str, list[bytes]](), dict[str, bytes | None]()
         for run, rows in self.rows.items():

@@ -105,7 +105,7 @@ class Controller:
         self._full = False
         self._closing = False
         self._is_winding_down = self._cluster_adapts = False
-        self._committing: Mapping[str, RunState] = {}  # the states of the latest step, which may not be stored yet
+        self._uncommitted_states: Mapping[str, RunState] = {}  # of the step that is being committed
         self._census: RegionReporter | None = None
         self._down: asyncio.Task[None] | None = None
         self._ended = asyncio.Event()
@@ -245,12 +245,12 @@ class Controller:
 
     def running_actions(self) -> list[str]:
         """Describe the actions that `close` would cut off."""
-        states = (*self._runs.live.values(), *self._committing.values())
+        states = (*self._runs.live.values(), *self._uncommitted_states.values())
         return sorted({action for state in states for action in queue_closing.running_actions(state)})
 
     def running_effects(self) -> list[str]:
         """Describe those of them that are stages with `effects=True`."""
-        states = (*self._runs.live.values(), *self._committing.values())
+        states = (*self._runs.live.values(), *self._uncommitted_states.values())
         return sorted({stage for state in states for stage in queue_closing.running_effects(state)})
 
     async def keep_results(self, tell: Tell) -> None:
@@ -478,32 +478,32 @@ class Controller:
         states = [self._runs.states[run] for run in {item.run for item in items} if self.has(run)]
         return all(state.outstanding - len(items) > state.slots for state in states)
 
-    async def _step(self, items: list[InboxItem], error: SchemaError | None = None) -> None:
+    async def _step(self, items: list[InboxItem], reject_with: SchemaError | None = None) -> None:
         """Decide the messages, journal them in one commit, and then publish and act.
 
-        With an `error`, the messages are rejected with that error instead. A commit that fails has written nothing, so
-        its messages can be decided again.
+        A commit that fails has written nothing, so this calls itself to decide the messages again. If one message is
+        to blame, that call passes the commit's error as `reject_with`, and the message fails with that error.
         """
-        batch = self._decide_all(self._runs.spread(items), error)  # `spread` copies a message for all runs to each
-        self._committing = batch.states
+        batch = self._decide_all(self._runs.spread(items), reject_with)  # `spread` copies a broadcast to each run
+        self._uncommitted_states = batch.states  # a planned stop must also wait for the actions that this step begins
         try:
             await self._commit(batch)
         except GuardFailed as failed_guard:
             # Another lab has taken a node's `exclusive=` lease, so that node's result must not count. Report the loss
             # first, and then decide the messages again.
-            await self._step([*self._lost_lease_reports(failed_guard.key), *filter(_is_journaled, items)])
+            await self._step([*self._lost_lease_reports(failed_guard.key), *filter(_needs_redeciding, items)])
         except StoreFull as store_full:
             self._postpone(items, store_full)
         except SchemaError as write_error:  # a message cannot be journaled, such as a graph that is too large
             if len(items) > 1:  # take them one by one, so that only that message fails
-                for item in filter(_is_journaled, items):
+                for item in filter(_needs_redeciding, items):
                     await self._step([item])
-            elif error is None:  # this is the message: take it again, to reject it
+            elif reject_with is None:  # this one is to blame: take it again, to reject it
                 kind = type(items[0].message).__name__
                 _log.warning("run %s: cannot journal a %s: %s", items[0].run, kind, write_error)
                 await self._step(items, write_error)
             else:  # not even its rejection can be journaled, so just tell the caller
-                settle(items[0].reply, error)
+                settle(items[0].reply, reject_with)
         else:
             await self._publish_and_act(batch)
 
@@ -512,7 +512,7 @@ class Controller:
         if not self._full:
             _log.warning("runs are waiting, and will resume when their store has room: %s", full)
         self._full = True
-        for item in filter(_is_journaled, items):
+        for item in filter(_needs_redeciding, items):
             if item.reply is None or isinstance(item.message, ms.Attach):  # its run is loaded already
                 self._postponed.append(item._replace(reply=None))
             is_answer = isinstance(item.message, Refused | int)
@@ -539,7 +539,7 @@ class Controller:
     def _publish(self, batch: Batch) -> None:
         """Make the committed states the current ones, and show them and their events to this process's readers."""
         self._runs.update(batch.states)
-        self._committing = {}
+        self._uncommitted_states = {}
         for run in batch.started:
             self._runs.forget_damaged(run)  # a new run may have the id of a damaged or deleted one
         for run, events in batch.events.items():
@@ -564,14 +564,14 @@ class Controller:
             for node, claim in claims_of(state, key)
         ]
 
-    def _decide_all(self, items: list[InboxItem], error: SchemaError | None) -> Batch:
+    def _decide_all(self, items: list[InboxItem], reject_with: SchemaError | None) -> Batch:
         """Decide `items` and the messages that they cause, and return the decisions as a batch to commit.
 
-        With an `error`, every item fails with that error instead.
+        If `reject_with` is given, every item fails with that error, and is not decided.
         """
         batch = Batch(self._runs.states, self._timers.earliest_time, self._shipping.seal, self.desk.catalog.takes)
         for item in items:
-            item_error = error or self._try_to_decide(batch, item)
+            item_error = reject_with or self._try_to_decide(batch, item)
             if item_error is not None:
                 batch.replies.append((item, item_error))
                 # Report a failure in the message's place, or the run would wait forever for that attempt or agent.
@@ -729,8 +729,11 @@ class Controller:
             _log.warning("run %s: %s was refused: %s", item.run, type(item.message).__name__, value)
 
 
-def _is_journaled(item: InboxItem) -> bool:
-    """Whether a message has to be decided again after a failed commit. The others have had their effect."""
+def _needs_redeciding(item: InboxItem) -> bool:
+    """Whether a message has to be decided again after a failed commit.
+
+    `_decide` shows notes, records notices and starts requests without a commit, so those would happen twice.
+    """
     return not isinstance(item.message, (Note, Notes, RunNotice, *store_schema.REQUESTS))
 
 

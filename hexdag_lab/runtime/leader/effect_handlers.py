@@ -111,6 +111,7 @@ class EffectHandlers:
         """Let the pool drop from its memory the results that have just reached the store."""
         attempts = []
         for event in events:
+            # `state` is from the end of the step. By then, the node may be gone, or have a new attempt that is needed.
             if isinstance(event, NodeKept) and (record := state.nodes.get(event.node)) and _kept_elsewhere(record):
                 attempts.append((event.node, record.fence))
         if attempts:

@@ -133,7 +133,9 @@ class LeaderLease:
                 await self._check_not_restored()
                 lease = self.lease
                 if lease is not None and not await self._store.renew(lease):
-                    async with self._turn:  # the mark of an uncertain commit must stay until it is read
+                    # Regaining writes a new mark, so let a running commit end first. If the store's answer to that
+                    # commit was lost, only the commit's own mark can show that it is stored.
+                    async with self._turn:
                         await self._regain_or_raise(lease)
             except StoreUnavailable as error:
                 _log.log(log_level_of(error), "the lease could not be renewed: %s", error)
@@ -182,7 +184,7 @@ class LeaderLease:
         """
         lease = self.lease
         # The store is to refuse the commit if somebody else has written the mark, or the summary of one of these runs,
-        # since this leader last saw them.
+        # since this leader last saw them. Deleting a summary (None) appends nothing to its journal, and has no guard.
         summary_guards = {key: self._summary_revs.get(key, 0) for key in puts if _is_summary(key) and puts[key]}
         all_guards = {store_schema.LED: self._rev, **summary_guards, **guards}
         answer = await self._store.commit(all_guards, {**puts, store_schema.LED: mark}, append, lease)
@@ -216,9 +218,9 @@ class LeaderLease:
 
     async def _check_not_restored(self) -> None:
         """Raise `LabInUse` if the store has gone back in time. A further commit would leave a gap in a journal."""
-        committed = self._rev
-        led = await self._store.get(store_schema.LED)
-        if led is not None and led.rev < committed:
+        known_revision = self._rev  # before the read, or a commit during the read would look like a restore
+        stored_mark = await self._store.get(store_schema.LED)
+        if stored_mark is not None and stored_mark.rev < known_revision:
             text = "the store has lost this leader's latest commits, as by a restore, so it no longer leads"
             fix = "stop all processes of a lab before a restore, and pause its queues before you start them again"
             raise error_with_fix(LabInUse, text, rule="lease", fix=fix)

@@ -89,7 +89,8 @@ class Feed:
         with self._lock:
             self.state = state
             self.events.extend(events)
-            # `displayed` has the latest output of each running node. Drop that of the attempts that have ended.
+            # `displayed` has the latest output of each running node. Drop it when the node is no longer `submitted`,
+            # which means that its attempt has ended or was withdrawn.
             if self.displayed:
                 running_nodes = (name for name in self.displayed if name in state.nodes and state.nodes[name].submitted)
                 self.displayed = {name: self.displayed[name] for name in running_nodes}

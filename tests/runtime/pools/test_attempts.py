@@ -84,9 +84,9 @@ def test_the_state_of_an_attempt_follows_from_its_reports() -> None:
     attempts.add("key", [waited], Future())
     assert state(attempts, FIT) is S.SUBMITTED
     begins(attempts, FIT, "w0")
-    assert (state(attempts, FIT), attempts.nodes()) == (S.RUNNING, {"w0": ["fit"]})
+    assert (state(attempts, FIT), attempts.nodes_by_worker()) == (S.RUNNING, {"w0": ["fit"]})
     assert attempts.note_success(FIT, "w0") == "code"
-    assert (state(attempts, FIT), attempts.nodes()) == (S.SUCCEEDED, {})
+    assert (state(attempts, FIT), attempts.nodes_by_worker()) == (S.SUCCEEDED, {})
     begins(attempts, FIT, "w1")
     assert state(attempts, FIT) is S.REPEATING
     assert attempts.note_success(FIT, "w1") == "", "only its first duration is recorded"
@@ -214,7 +214,7 @@ def test_nothing_is_remembered_of_runs_that_are_over_but_what_is_needed_or_still
     attempts.release([REPORT])
     attempts.forget(set(), {"w0"})
     assert not attempts.has_begun(REPORT)
-    assert attempts.nodes() == {"w0": ["fit"]}, "it was withdrawn, and still runs"
+    assert attempts.nodes_by_worker() == {"w0": ["fit"]}, "it was withdrawn, and still runs"
     attempts.forget(set(), set())
     assert begins(attempts, FIT, "w9").repeat == 0
 

@@ -303,7 +303,7 @@ class Attempts:
         record = self._records.get(attempt)
         return record is not None and bool(record.worker or record.result_worker)
 
-    def nodes(self) -> dict[str, list[str]]:
+    def nodes_by_worker(self) -> dict[str, list[str]]:
         """The names of the running nodes, by worker; from any thread."""
         found: dict[str, list[str]] = {}
         for (_, node, _), record in self._running.copy().items():

@@ -94,7 +94,7 @@ class DaskPool:
         self._up = False  # whether the scheduler is reachable
         self._attempts = Attempts()
         self._holders = Holders()  # which worker has which large result
-        self._is_first_task = True
+        self._is_first_task = True  # until `_choose_worker` has seen a task
         self._offered: Offer | None = None  # what the controller was last told: slots, lookahead and capabilities
         self._adapts = False
         self._versions = GraphVersions(self._topic, self._connection)
@@ -190,7 +190,7 @@ class DaskPool:
                 self._attempts.wait(task, code)
             return
         # Only the first task gets a preferred worker, so that the others still spread over the cluster.
-        if tasks and (address := self._preferred_worker(tasks[0])):
+        if tasks and (address := self._choose_worker(tasks[0])):
             self._submit(tasks[:1], code, preferred_worker=address)
             tasks = tasks[1:]
         # Dask takes requirements per graph, so consecutive tasks with the same requirements become one graph.
@@ -204,15 +204,21 @@ class DaskPool:
             self._submit(batch, code)
         await self._connection.flush()
 
-    def _preferred_worker(self, task: Task) -> str:
-        """Return the address of the worker on which a task would start fastest; "" leaves the choice to Dask."""
-        if self._connection.shared:  # its scheduler would wait for ever if that worker and all others died
+    def _choose_worker(self, task: Task) -> str:
+        """Choose the worker on which a task would start fastest, and return its address; "" leaves the choice to Dask.
+
+        Call this once per task, because a choice is remembered and affects later ones.
+        """
+        # If all workers die, Dask keeps a task waiting for its preferred worker, even after new ones have joined. The
+        # lab's own scheduler has a plugin that drops the preference then, but a shared one does not.
+        if self._connection.shared:
             return ""
         is_first_task, self._is_first_task = self._is_first_task, False
         large_input = self._holders.largest_input(task)
-        if large_input is None:  # one worker imports the user's libraries before the others, so it gets the first task
+        if large_input is None:
+            # `FIRST_WORKER` imports the user's libraries before the others, so it gets the pool's very first task.
             return self._table.address(FIRST_WORKER) if is_first_task else ""
-        busy_workers = self._attempts.nodes()
+        busy_workers = self._attempts.nodes_by_worker()  # only the workers that run a node are keys
         idle_workers = [
             row.id for row in self._table.workers.values() if row.state.works and row.id not in busy_workers
         ]
@@ -221,9 +227,10 @@ class DaskPool:
 
     def _submit(self, tasks: Sequence[Task], code: ReadCode, preferred_worker: str = "") -> None:
         """Submit tasks with equal requirements as one Dask graph, and record their attempts."""
-        first_task = tasks[0]
+        first_task = tasks[0]  # Dask takes one set of restrictions per graph, so this task stands for all
         allowed_workers = self._table.places(first_task)  # address -> id; empty if there is no restriction
-        # A shard is the part of a map that one worker runs. It `avoids` the workers that have another shard.
+        # A shard is the part of a map that one worker runs. It `avoids` the workers that have another shard. If that
+        # leaves none, it must not be submitted, because Dask would take the empty `allowed_workers` for "any worker".
         if first_task.is_shard and first_task.avoids and not allowed_workers:
             for task in tasks:
                 self._put(task.run, Unbegun(time.time(), task.node, task.fence, "no other worker can run it"))
@@ -336,7 +343,7 @@ class DaskPool:
             raise NotFinished(f"the result of {node} is no longer in the pool: {error}") from error
 
     def workers(self) -> list[Worker]:
-        return self._table.with_nodes(self._attempts.nodes())
+        return self._table.with_nodes(self._attempts.nodes_by_worker())
 
     async def lacking(self, packages: Sequence[str]) -> list[str] | None:
         return await self._commands.lacking(packages) if self._connection.alive else None
@@ -563,7 +570,7 @@ class DaskPool:
         async with self._look_lock:
             rows = await self._connection.look()
             self.answered = time.monotonic()
-            changes = self._table.look(rows, self.answered, self._attempts.nodes())
+            changes = self._table.look(rows, self.answered, self._attempts.nodes_by_worker())
         if changes:
             self._forget_ended_runs()  # a worker that has left may have had the last attempt of such a run
         for change in changes:

@@ -159,7 +159,7 @@ class PoolSurroundings:
             self._names.pop(run, None)
 
     def name(self, task: Task) -> str:
-        """Return the name under which workers know a task's surroundings; empty if it has none."""
+        """Return the name under which workers know a task's surroundings, or "". Makes the name on first use."""
         key = key_for(task, self._wanted)  # the run, or the version of a queue that has surroundings of its own
         surroundings = self._wanted.get(key)
         if surroundings is None:
