@@ -796,6 +796,8 @@ class VersionCommitted(Event):
         is_watched: Whether it is a queue's change that gets a verdict. Release 0.8 and earlier never set it.
         outdated: The nodes whose restored results are stale, because they have got other inputs during the vote.
         counts_groups: Whether that verdict counts the first case of each group. Release 0.9 and earlier never set it.
+        unblocks: Whether a blocked node that is skipped from now on unblocks the nodes below it. Release 0.9 and
+            earlier never set it.
     """
 
     version: int
@@ -810,6 +812,7 @@ class VersionCommitted(Event):
     is_watched: bool = False
     outdated: tuple[str, ...] = field(default=(), kw_only=True)
     counts_groups: bool = field(default=False, kw_only=True)
+    unblocks: bool = field(default=False, kw_only=True)
 
 
 @record

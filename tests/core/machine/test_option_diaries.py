@@ -463,3 +463,17 @@ class TestWaitingForDays:
         assert why(lab.state, "ask") == "the run is paused"
         lab.send(ms.Resume(0, "ada"))
         assert lab.in_pool() == ["ask#2"]
+
+
+def test_a_repair_that_leaves_a_blocked_node_skipped_frees_the_nodes_below_it() -> None:
+    dag = graph("load, extra, other", extra={"when": SAYS})
+    dag = dag.add_node(spec("join", "1", "load", "extra").after("load", "extra"))
+    lab = Lab(dag.add_node(spec("report").after("join")), OwnerDecides())
+    lab.start(slots=4)
+    lab.begins("load")
+    lab.fails("load")
+    lab.skips("extra")
+    assert lab.states()["report"] == "BLOCKED"
+    lab.propose("p1", lab.change().replace_node("load", spec("load", "2")))
+    lab.runs("load", "other", "report")
+    assert (lab.states()["join"], lab.state.status) == ("SKIPPED", RunStatus.SUCCEEDED)

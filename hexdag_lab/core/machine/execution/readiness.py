@@ -36,10 +36,11 @@ def non_cleanup_dependents(state: RunState, node: str) -> frozenset[str]:
     return downs - state.cleanups.keys() if state.cleanups else downs
 
 
-def recount_upstreams(state: RunState, names: Iterable[str]) -> RunState:
+def recount_upstreams(state: RunState, names: Iterable[str], *, unblocks: bool = False) -> RunState:
     """Return the run's state with these nodes' counts and states derived again from their upstreams.
 
     The nodes that may now be submitted are queued. If a node becomes settled or unsettled, its dependents follow.
+    With `unblocks`, they also follow a node that goes from blocked to skipped. Journals of 0.9 fold without that.
     """
     dag, nodes, unsettled_count = state.dag, state.nodes, state.left
     # A heap by level, so that each node is visited after its upstreams.
@@ -59,6 +60,7 @@ def recount_upstreams(state: RunState, names: Iterable[str]) -> RunState:
         was_settled, is_settled = old_record.state in SETTLED, new_record.state in SETTLED
         if is_settled != was_settled:
             unsettled_count += -1 if is_settled else 1
+        if is_settled != was_settled or (unblocks and new_record.passed != old_record.passed):
             for dependent in dag.dependents(name):
                 heappush(pending_nodes, (dag.level(dependent), dependent))
     return enqueue(state._replace(nodes=nodes, left=unsettled_count), nodes_to_queue)

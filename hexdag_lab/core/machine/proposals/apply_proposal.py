@@ -374,6 +374,7 @@ def _commit_version(step: Step, proposal: Proposal, rebased: Changeset, effect: 
         # group counts (`counts_groups`). Each rule has its own flag, so that journals from before it fold as they did.
         is_watched=is_queue,
         counts_groups=is_queue,
+        unblocks=True,
     )
     step.act(ef.Publish(version, rebased))
     # A study that has made the proposal, or a trial run before the vote, may have computed the new nodes already.

@@ -12,7 +12,7 @@ from dataclasses import replace
 
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.wording import first_few
-from hexdag_lab.core.dag.changeset import FROM_SCRATCH, Changeset
+from hexdag_lab.core.dag.changeset import FROM_SCRATCH
 from hexdag_lab.core.dag.code.source.pieces import changed_pieces
 from hexdag_lab.core.dag.code.source.text_nodes import changed_definitions, is_text
 from hexdag_lab.core.dag.code_change import changed_names
@@ -57,7 +57,7 @@ def version_committed(state: RunState, event: ev.VersionCommitted) -> RunState:
         cleanups=cleanups_after(state, change),
         ending=None,  # a run that was about to end goes on
     )
-    return _update_scheduler(state, change, reopened_nodes)
+    return _update_scheduler(state, event, reopened_nodes)
 
 
 class _NodeRecords:
@@ -177,9 +177,9 @@ def _with_version(state: RunState, dag: Dag, event: ev.VersionCommitted) -> RunS
     return state._replace(dag=dag, inputs=inputs, versions=(*state.versions[:-1], previous_version, version))
 
 
-def _update_scheduler(state: RunState, change: Changeset, reopened_nodes: set[str]) -> RunState:
+def _update_scheduler(state: RunState, event: ev.VersionCommitted, reopened_nodes: set[str]) -> RunState:
     """Return the state in which the scheduler's ready nodes and counts fit the new graph."""
-    dag = state.dag
+    dag, change = state.dag, event.changeset
     # A node's rank is the length of the longest chain below it. Nodes of a higher rank are submitted first.
     new_ranks = rank_changes(state.ranks, dag, {up for up, _ in change.edges}.union(change.nodes))
     state = state._replace(ranks=state.ranks.update(new_ranks))
@@ -191,7 +191,7 @@ def _update_scheduler(state: RunState, change: Changeset, reopened_nodes: set[st
     nodes_to_recount.update(reopened_nodes, change.results)
     if state.schedule == "waves":  # ready nodes are ordered by wave, and any node may be in another wave now
         nodes_to_recount = set(dag.entries)
-    state = recount_upstreams(state, with_downs(dag, nodes_to_recount))  # `with_downs` adds the direct dependents
+    state = recount_upstreams(state, with_downs(dag, nodes_to_recount), unblocks=event.unblocks)
 
     # A lane is a group of nodes with one limit on concurrency. A changed node in the pool may be in another lane now.
     state = occupy_lanes(state, [name for name in change.changed if state.nodes[name].submitted])
