@@ -133,10 +133,11 @@ class Shipping:
         `checked_blobs` has the blobs that were already verified for this change, so that none is verified twice.
         """
         if spec.fn is None:  # this process has no live function, as for a spec from a journal
-            if not spec.blob:
+            if not spec.blob:  # nor is any code stored, so `pack` raises the error that says how to get the function
                 return spec.shipped(self._put(pack(spec)))
             self._renew_code(spec.blob, checked_blobs)  # if the blob is already lost, the node will fail and say so
-            return self.with_classes(spec)  # adds the classes of new parameters to the stored code
+            # `set_params` may have given the node an object, whose class a worker needs in order to rebuild it.
+            return self.with_classes(spec)
         if (cached_code := self._reuse_code(spec, checked_blobs)) is not None:
             return spec.shipped(cached_code.reference, cached_code.source)
         spec, data = _pack_consistently(spec)

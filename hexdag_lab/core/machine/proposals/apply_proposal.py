@@ -183,7 +183,8 @@ def _describe_update(
     """Say which code or parameters a change has taken over from `version`; empty if it has taken none."""
     # Reloading and merging each return the very same object if they have nothing to bring in.
     if reloaded_change is not voted_change:
-        if reloaded_change.reloads:  # a reload keeps its own code, and takes over only the present state of its nodes
+        # If the change is itself a reload, it has its own code, and has taken over its nodes' newer parameters.
+        if reloaded_change.reloads:
             return f"it now has the nodes of v{version}"
         return f"it now has the reloaded code of v{version}"
     if merged_change is not voted_change:

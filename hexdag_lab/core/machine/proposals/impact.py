@@ -52,7 +52,7 @@ def effect_of(state: RunState, rebased: Changeset, change_plan: Plan, seed: str,
 
 
 def effect_now(state: RunState, rebased: Changeset, change_plan: Plan, proposal: Proposal, at: float) -> Effect:
-    """Return the effect that was voted on, with its nodes, lost work and cost brought up to date.
+    """Return the effect that was voted on, with its nodes, lost work, cost and estimate brought up to date.
 
     The caller compares the two effects, to see whether the approval still covers the change.
     """
@@ -67,12 +67,13 @@ def effect_now(state: RunState, rebased: Changeset, change_plan: Plan, proposal:
         rerun=change_plan.rerun,
         losses=change_plan.losses,
     )
-    # The estimate is renewed only if other nodes are affected, or a duration or failure was measured during the vote.
+    # The estimate stays, unless the plan differs now, or a duration or failure was measured during the vote.
     has_new_measurements = state.measured >= proposal.electorate.opened_at  # `measured` is the time of the latest one
     estimate = voted_effect.estimate
     if estimate is not None and (replanned_effect != voted_effect or has_new_measurements):
         added_specs, _ = added_and_spared_specs(state, rebased, change_plan)
-        # Estimate only the nodes that the voters saw. A node that has begun since the vote counts in `lost` instead.
+        # A node that has begun during the vote now restarts, and so seems to be added work. But `lost` already counts
+        # it, so only the nodes that the voters saw are estimated.
         shown_nodes = voted_effect.verbs().keys()
         shown_specs = [spec for spec in added_specs if spec.name in shown_nodes]
         estimate = _reestimate(state, rebased, shown_specs, proposal.id, estimate)
