@@ -9,6 +9,7 @@ Names are loaded when they are first used (PEP 562), so that the import itself c
 """
 
 from importlib import import_module
+from importlib.util import find_spec as _find_spec
 from sys import _getframe
 from typing import TYPE_CHECKING, Any
 
@@ -221,18 +222,18 @@ _NAMES = {
 }
 _HOME = {name: module for module, names in _NAMES.items() for name in names.split()}
 _JUDGE_NAMES = {name for name, module in _HOME.items() if module.startswith(".judge.")}
-_judge_registry = import_module(".support.judge_registry", __name__)
+_judge_spec = _find_spec(".judge", __name__)  # not through the registry, so that `core.dag` can be imported alone
 
 
 if not TYPE_CHECKING:  # a type checker would take any name for one of ours
-    if not _judge_registry.has_judge():  # `import *` and `help` load every name that is listed
+    if _judge_spec is None or _judge_spec.origin is None:  # `import *` and `help` load every name that is listed
         __all__ = [name for name in __all__ if name not in _JUDGE_NAMES]
 
     def __getattr__(name: str) -> Any:
         if name not in _HOME:
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
         if name in _JUDGE_NAMES:
-            _judge_registry.require_judge()
+            import_module(".support.judge_registry", __name__).require_judge()
         if name == "Lab":
             with import_module(".runtime.pools.local.head_start", __name__).importing_lab(_getframe(1)):
                 import_module(_HOME[name], __name__)

@@ -11,6 +11,8 @@ from importlib import import_module
 from importlib.util import find_spec
 from typing import Any
 
+from hexdag_lab.core.base.errors import HexdagError
+
 _JUDGE = "hexdag_lab.judge"
 #: Each part as "module:name", below `judge`.
 PARTS = {
@@ -47,8 +49,6 @@ def has_judge() -> bool:
 def require_judge() -> None:
     """Raise `HexdagError` if the judge is not installed."""
     if not has_judge():
-        from hexdag_lab.core.base.errors import HexdagError  # it would slow down `import hexdag_lab`
-
         raise HexdagError(
             "this needs the judge of notebooks and scripts, but the folder hexdag_lab/judge is missing; "
             "install hexdag-lab again"
