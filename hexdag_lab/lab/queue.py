@@ -174,7 +174,7 @@ class Queue(Run):
             >>> desk.propose_rules(tool_policy=hx.Owners({"*": ["lena", "omar"]}), reason="Lena is away")
         """
         rules = ship_rules(self._connection.shipping, policy, tool_policy, catalog)
-        proposal = self.put_to_vote(by, Changeset.on(self.dag), reason, steers=rules, title=title)
+        proposal = self.proposed(by, Changeset.on(self.dag), reason, steers=rules, title=title)
         warn_of_idle_names(self.state, rules)
         return proposal
 

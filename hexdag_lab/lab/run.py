@@ -632,7 +632,7 @@ class Run:
             # Code that an agent proposes as text later may use the owner's functions, imports and constants.
             new_specs = [node_change.new for node_change in changeset.nodes.values() if node_change.new]
             self._connection.names.share(self.id, namespaces_of(new_specs))
-        return self.put_to_vote(
+        return self.proposed(
             by,
             shipped_change,
             reason or changeset.reason,
@@ -687,7 +687,7 @@ class Run:
                 title=title,
             )
         again = other_results.run_again(state, nodes_of(state.dag, fn), bool(rerun))
-        return self.put_to_vote(
+        return self.proposed(
             by,
             replace(self._connection.shipping.restoring(state.dag, fn, again), reloads=change.reloads),
             reason or (f"new code for {', '.join(change.operations)}" if change.operations else "once more"),
@@ -1030,7 +1030,7 @@ class Run:
             if (graph := live_graph_of(connection, self.id)) is not None:
                 change = with_held_code(state, change, graph.held_code.values(), connection.shipping)
             change = with_corrected_keys(state, change, connection.shipping)
-        return self.put_to_vote(by, change, reason, in_reply_to=in_reply_to, title=title)
+        return self.proposed(by, change, reason, in_reply_to=in_reply_to, title=title)
 
     def rerun(
         self,
@@ -1126,7 +1126,7 @@ class Run:
             )
         kept = shipping.keep(value)
         text = "" if kept.codec == "json" and kept.inline is not None else whole_value(value)
-        return self.put_to_vote(
+        return self.proposed(
             by,
             other_results.set_by_hand(self.state, name, kept, who, reason, text),
             reason,
@@ -1161,7 +1161,7 @@ class Run:
             self.feed.wait(lambda state: not other_results.unstored(state, to), STORED_WITHIN)
         change = other_results.reverted(self.state, to)
         reason, title = reason or f"back to v{to}", title or f"Back to v{to}"
-        return self.put_to_vote(by, change, reason, in_reply_to=in_reply_to, title=title)
+        return self.proposed(by, change, reason, in_reply_to=in_reply_to, title=title)
 
     # -- where and whether it runs
 
@@ -1195,7 +1195,7 @@ class Run:
         more = None if cost is None else exact(cost, "cost")
         for_item = None if item is None else exact(item, "item")
         raises = Budget(seconds, more, nodes, per=per, item=for_item)
-        return self.put_to_vote(by, Changeset.on(self.dag), reason, raises=raises, in_reply_to=in_reply_to)
+        return self.proposed(by, Changeset.on(self.dag), reason, raises=raises, in_reply_to=in_reply_to)
 
     def migrate(
         self,
@@ -1227,7 +1227,7 @@ class Run:
         queue_refusals.refuse_in_queue(self.state, "migrate", node)
         name = node_name(node)
         place = checked_place(self._connection.client.workers(), to, self.dag.nodes.get(name))
-        return self.put_to_vote(
+        return self.proposed(
             by, Changeset.on(self.dag), reason, steers=Move(name, place, float(grace), restart), in_reply_to=in_reply_to
         )
 
@@ -1264,7 +1264,7 @@ class Run:
         queue_refusals.refuse_in_queue(self.state, "steer")
         note_api.wait_for_plan(self.feed, node_name(node))
         change = note_api.with_note(self.dag, self._known(node), text)
-        return self.put_to_vote(by, change, masked_text(text), in_reply_to=in_reply_to)
+        return self.proposed(by, change, masked_text(text), in_reply_to=in_reply_to)
 
     def tell(
         self, agent: Agent | str, text: str, *, by: Agent | str | None = None, via: str = "notebook"
@@ -1325,7 +1325,7 @@ class Run:
             reason: Why the run should end.
             in_reply_to: An earlier proposal of the same proposer that this one replaces.
         """
-        return self.put_to_vote(by, Changeset.on(self.dag), reason, steers=End(), in_reply_to=in_reply_to)
+        return self.proposed(by, Changeset.on(self.dag), reason, steers=End(), in_reply_to=in_reply_to)
 
     def finish(self, by: Agent | str | None = None) -> None:
         """Finish the run permanently, so that it accepts no more changes.
@@ -1708,7 +1708,7 @@ class Run:
         :meta private:"""
         return self.feed.state
 
-    def put_to_vote(
+    def proposed(
         self,
         by: Agent | str | None,
         changeset: Changeset,

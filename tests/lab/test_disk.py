@@ -210,7 +210,7 @@ def test_a_revert_that_was_prepared_before_the_prune_is_refused(lab: hx.Lab) -> 
     change = reverted(run.state, 1)
     run.prune(keep=1)
     with pytest.raises(hx.Refused, match="the result that big had in v1 was pruned"):
-        run.put_to_vote(None, change, "back")
+        run.proposed(None, change, "back")
 
 
 # -- blobs that others use

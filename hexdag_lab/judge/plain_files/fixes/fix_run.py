@@ -61,7 +61,7 @@ def propose_fix(lab: Lab, code: FileCode, fixed: FileCode, summary: FixSummary) 
         if not _record(run, code):
             run = _start(lab, code)
     outdated = "" if same is None or same.id not in run.state.open else same.id  # it has the scores of other data
-    return run.put_to_vote(EXECUTOR, _change_to(run, fixed), "", fix=summary, in_reply_to=outdated)
+    return run.proposed(EXECUTOR, _change_to(run, fixed), "", fix=summary, in_reply_to=outdated)
 
 
 def _run_ids(path: Path) -> Iterator[str]:
@@ -108,7 +108,7 @@ def _record(run: Run, code: FileCode) -> bool:
     for outdated in run.state.open_proposals():
         if outdated.fix is not None:  # or it would wait in the user's inbox, and conflict after the vote
             run.proposal(outdated.id).withdraw(run.state.owner)
-    proposal = run.put_to_vote(None, _change_to(run, code), f"as in {code.path.name}", notebook=code.path.name)
+    proposal = run.proposed(None, _change_to(run, code), f"as in {code.path.name}", notebook=code.path.name)
     if not proposal.terminal:
         proposal.withdraw()
     return proposal.state is ProposalState.APPLIED
