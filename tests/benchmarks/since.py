@@ -24,7 +24,7 @@ from zipfile import ZipFile
 
 from tests.benchmarks.page import command, machine
 
-RELEASE, NODES = "16c143a2", 1_000
+RELEASE, NODES = "003adf1c", 1_000
 ROOT = Path(__file__).parents[2]
 GRAPHS = {"wide": "beside each other", "layered": "in layers of 100", "chain": "in a chain"}
 #: runs a graph for each line that it reads, and prints the seconds
