@@ -1670,7 +1670,7 @@ class Run:
         queue_refusals.refuse_in_queue(self.state, "debug", node)
         values, spec = self.inputs(node), self.dag.nodes[node_name(node)]
         if is_task(spec):
-            fix = f"read what its agent did with run.conversation({spec.name!r})"
+            fix = "read the task's conversation to see what its agent did"
             raise Refused(f"{spec.name} is a task in words, so it has no function to debug", rule="task", fix=fix)
         fn, text = spec.fn or self._connection.shipping.node_code(spec).fn, _text_of(spec)
         if isinstance(fn, SourceText):  # its inputs need the classes that its text sees

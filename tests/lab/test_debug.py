@@ -76,6 +76,6 @@ def test_a_task_in_words_has_no_function_to_debug(lab):
     lab.add_agent(hx.Agent("writer", does="Writes", run=lambda inputs: "a report"))
     run = lab.start(hx.Dag.of(hx.task("writer", "Write it.", title="Write")))
     run.wait(20)
-    with pytest.raises(hx.Refused, match=r"write is a task in words.*run\.conversation\('write'\)"):
+    with pytest.raises(hx.Refused, match=r"write is a task in words.*read the task's conversation"):
         run.debug("write", plainly)
     assert run.conversation("write") is not None
