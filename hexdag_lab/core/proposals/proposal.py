@@ -626,7 +626,7 @@ def _why_too_large(before: Effect, after: Effect) -> str:
 
 
 class NewVote(NamedTuple):
-    """Why an approved proposal has to be voted on again, and by whom. Without `voters`, everybody votes again."""
+    """A second vote on an approved proposal: its reason, and who is asked. Empty `voters` means everybody."""
 
     why: str
     voters: tuple[str, ...] = ()

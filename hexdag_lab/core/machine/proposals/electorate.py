@@ -32,8 +32,8 @@ from .outcomes import trust_now
 def plain_electorate(state: RunState, proposal: Proposal) -> Electorate:
     """Return the voters on a proposal, without the facts that depend on its kind.
 
-    All members vote, except observers and those whom the proposal concerns: the proposer, the agents of a study that
-    has made the proposal, and the agent of a node to which the proposal sends a person's note.
+    All members vote, except observers and the proposer. A study's agents do not vote on that study's proposal, and an
+    agent does not vote on a note that a person sends to its node.
     """
     proposer = proposing_member(state, proposal)
     excluded_ids = {proposer, *agents_of_study(state, proposal), *_readers_of_note(state, proposal)}

@@ -118,7 +118,7 @@ class _NodeRecords:
         for name in self.event.changeset.changed:
             record = self.nodes[name]
             if name not in reopened_nodes and record.state in (NodeState.WAITING, NodeState.READY, NodeState.BLOCKED):
-                # A map tries its failed items again, and counts its progress anew, as it may get other items.
+                # A map retries its failed items. Its progress is reset, because it may get other items.
                 items = record.items.reopened().uncounted()
                 self.nodes = self.nodes.set(name, untried(record)._replace(items=items))
 
