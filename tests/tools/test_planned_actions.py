@@ -10,6 +10,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.cli.main import main
 from hexdag_lab.core.machine.proposals.outcomes import lessons
+from hexdag_lab.worker.maps.progress import ItemProgress
 from tests.tools.desk import ME, PATIENCE, chat, error_of, lines, note, pay, refund, request, result, send, start
 from tests.tools.planned_refunds import amounts_of, draft
 
@@ -42,6 +43,29 @@ def test_only_the_latest_passes_are_listed(lab, book):
     assert (run.wait_for_inbox(PATIENCE), amounts_of(run)) == ([], [450])
     run.revert(1)
     assert (run.wait_for_inbox(PATIENCE), amounts_of(run)) == ([], [10, 900])
+
+
+@pytest.mark.parametrize("change", ["new code", "all items", "one item"])
+def test_a_pass_with_the_same_result_and_duration_has_its_own_actions(lab, book, monkeypatch, change):
+    end = ItemProgress.end
+    monkeypatch.setattr(ItemProgress, "end", lambda self, position, outcome, _: end(self, position, outcome, 0.0))
+
+    @hx.node(each="amounts", name="work")
+    def by_file(amount, book):
+        return refund(book, amount // 2 if lines(book) else amount)
+
+    @hx.node(each="amounts", name="work")
+    def edited(amount, book):
+        return refund(book, amount // 2)
+
+    run = draft(lab, by_file, amounts={"b": 900}, book=book)
+    result(run)
+    note(book, "half")
+    if change == "new code":
+        run.reload(edited, rerun=True)
+    else:
+        run.rerun("work", items=["b"] if change == "one item" else None)
+    assert (run.wait_for_inbox(PATIENCE), amounts_of(run)) == ([], [450])
 
 
 @pytest.mark.parametrize("each", [None, "amounts"])

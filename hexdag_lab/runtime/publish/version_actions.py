@@ -153,15 +153,17 @@ class VersionActions:
         """For each item's position, the fences of the attempts that have produced its outcome."""
         if not rec.items.saved:
             return {}
+        # Two attempts may save equal bytes, so a batch is also known by its index and by when its list was begun.
         by_batch = {}
         for old in reversed(self._history):
-            by_batch.update(dict.fromkeys(old.items.saved, self._fences_of(old)))
-        first = by_batch[rec.items.saved[0]]
+            if old.items.since == rec.items.since:
+                by_batch.update(dict.fromkeys(enumerate(old.items.saved), self._fences_of(old)))
+        first = by_batch[0, rec.items.saved[0]]
         later = {}
-        for batch in rec.items.saved:
-            if by_batch[batch] != first:  # mostly none is, and so no result is loaded
+        for index, batch in enumerate(rec.items.saved):
+            if by_batch[index, batch] != first:  # mostly none is, and so no result is loaded
                 outcomes = decode_batch(reader_of(self._view)(self.node, rec.fence, batch))
-                later.update(dict.fromkeys(outcomes, by_batch[batch]))
+                later.update(dict.fromkeys(outcomes, by_batch[index, batch]))
         return {position: later.get(own.content, first) for position, own in ids.items()}
 
     # -- their steps
