@@ -9,7 +9,21 @@ from contextvars import copy_context
 import pytest
 
 import hexdag_lab as hx
-from tests.tools.desk import ME, PATIENCE, lines, open_gate, pass_gate, refund, request, requests, result, send, start
+from tests.tools.desk import (
+    ME,
+    PATIENCE,
+    lines,
+    note,
+    open_gate,
+    pass_gate,
+    refund,
+    request,
+    requests,
+    result,
+    send,
+    start,
+    until,
+)
 
 GAVE_UP = "stopped waiting for the decision on"
 
@@ -54,6 +68,30 @@ def test_a_node_ends_as_its_code_says_and_names_the_call(lab, book, work, tool):
         assert result(run) == "handed over"
     assert (lab.inbox(), lines(book)) == ([], [])
     assert str(run.log("work")).count(f"{GAVE_UP} {tool}") == 1
+
+
+@pytest.mark.filterwarnings(f"ignore:.*{GAVE_UP}")
+@pytest.mark.parametrize("tool", [refund, settle])
+def test_an_item_that_ends_withdraws_the_request_of_its_thread(lab, book, tool):
+    @hx.node(each="roles", concurrency=2)
+    def work(role, book):
+        def call():
+            try:
+                tool(book, 100)
+            except BaseException as error:
+                note(f"{book}.errors", type(error).__name__)
+
+        if role == "asks":
+            threading.Thread(target=copy_context().run, args=[call], daemon=True).start()
+        pass_gate(book, role)
+
+    run = start(lab, work, roles=["asks", "stays"], book=book)
+    request(lab)
+    open_gate(book, "asks")
+    assert until(lambda: lines(f"{book}.errors")) == ["NotAllowed"]
+    until(lambda: not lab.inbox())
+    open_gate(book, "stays")
+    assert (result(run), lines(book)) == ([None, None], [])
 
 
 def test_the_log_names_each_case_that_has_lost_a_call(lab, book):

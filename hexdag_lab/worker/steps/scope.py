@@ -316,15 +316,15 @@ class StepScope:
         self.tools.clear()
 
     def _withdraw_requests(self) -> None:
-        """Tells the lab that this pass no longer waits for its undecided steps."""
+        """Tells the lab that this pass no longer waits for its undecided steps, including those inside its tools."""
         calls = self.calls
         if calls is None or calls.place is None:
             return
-        for handle in list(calls.handles):
-            if isinstance(handle, StepHandle) and not handle.decision.done():
-                calls.attempt.put(Abandoned(handle))
-            elif handle.waits_for == "money":
-                calls.refusal = calls.refusal or ABANDONED
+        for step in calls.open_steps():
+            if not step.decision.done():
+                calls.attempt.put(Abandoned(step))
+        if any(handle.waits_for == "money" for handle in list(calls.handles)):
+            calls.refusal = calls.refusal or ABANDONED
         has_finished = self.attempt.signal is None and not calls.refusal
         if has_finished and calls.place.scope and calls.place.scope in self.attempt.earlier.asking:
             calls.attempt.put(calls.place)
