@@ -412,7 +412,7 @@ class Changeset:
         return self._digest
 
     def _compute_digest(self) -> bytes:
-        """Return the hash of all that the change does. Its base, reason and title do not count."""
+        """Return the hash of all that the change does. Its base, reason, title and subgraphs do not count."""
         nodes = [(name, change.old, _digest_with_code(change.new)) for name, change in self.nodes.items()]
         edges = [(edge, change.old, change.new) for edge, change in self.edges.items()]
         handling = [(name, rule.running, rule.finished) for name, rule in self.handling.items()]
@@ -506,7 +506,7 @@ class Changeset:
         Returns:
             The same change on that graph, or a `Conflict` if someone else changed the same node or edge.
         """
-        if self._onto is onto:  # it has been rebased on that very graph already
+        if self._onto is onto:  # an earlier `rebase` on this very graph object has returned this change
             return self
         nodes = self._nodes_left_to_change(onto)
         if isinstance(nodes, Conflict):
@@ -514,7 +514,7 @@ class Changeset:
         edges = self._edges_left_to_change(onto)
         if isinstance(edges, Conflict):
             return edges
-        # A node that gets a result or a note must still exist.
+        # A node that gets a result or a note must still be in the graph, unless this change adds it.
         for names, intention in ((self.results, "gives it another result"), (self.notes, "gives it a note")):
             missing_nodes = sorted(name for name in names if name not in onto and name not in nodes)
             if missing_nodes:
@@ -534,13 +534,16 @@ class Changeset:
         return rebased
 
     def _nodes_left_to_change(self, onto: Dag) -> dict[str, NodeChange] | Conflict:
-        """Return the changes of nodes that `onto` does not have yet, or the first conflict."""
+        """Return the changes of nodes that `onto` does not have yet, or the first conflict.
+
+        `change.old` and `change.after` are a node's digests before and after the change, or None if it is absent.
+        """
         nodes: dict[str, NodeChange] = {}
         for name, change in self.nodes.items():
             entry = onto.entries.get(name)
             current_digest = None if entry is None else entry.spec.digest
-            # Ask first whether the node is untouched. If only its pickled code changes, the digests before and after
-            # are equal, and the change would look as if `onto` had it already.
+            # Ask first whether the node is untouched. A digest leaves out the pickle of the code, so a change of only
+            # the pickle has equal digests before and after, and would look as if `onto` had it already.
             if current_digest == change.old:
                 nodes[name] = change
                 continue

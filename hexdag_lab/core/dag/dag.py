@@ -141,7 +141,10 @@ class Dag:
 
     @classmethod
     def _make(cls, maps: Maps, version: int, ancestry: Ancestry | None, waves: NodeWaves | WaveMoves | None) -> Dag:
-        """Return a graph made of these parts, without checking them."""
+        """Return a graph made of these parts, without checking them.
+
+        `ancestry` chains the digests of the graphs that it was edited from. `waves` is the cache of that property.
+        """
         entries, places = maps
         dag = cls.__new__(cls)
         set_field = object.__setattr__  # a `Dag` is immutable, so its own `__setattr__` raises
@@ -235,7 +238,7 @@ class Dag:
 
     @property
     def waves(self) -> NodeWaves:
-        """The nodes by level, each wave sorted: topological generations."""
+        """The nodes in sorted groups that can run side by side. A node is one wave after its last upstream."""
         cached_waves = self._waves
         if cached_waves is None:
             waves = waves_of((name, level) for name, (level, _) in self._places.items())

@@ -32,7 +32,7 @@ def follow_proposals(step: Step) -> None:
             turns.end_rivals(step, event.proposal)
             _rebase_open_changes(step)
         elif isinstance(event, ev.ProposalRevised):
-            # The policy may decide the revision without any new ballot, as for a proposal of the owner.
+            # Ask the policy at once, because it may need no new ballot, for example if the owner is the proposer.
             settle(step, event.proposal)
         elif isinstance(event, _ENDS):
             proposal = step.state.proposals[event.proposal]

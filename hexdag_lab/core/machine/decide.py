@@ -95,15 +95,15 @@ def apply(
 def _handle(step: Step, message: ms.Message) -> None:
     """Add to `step` the events and effects of a message, and of all that follows from it."""
     old_state = step.state
-    if old_state.study is not None:
+    if old_state.study is not None:  # the state belongs to a study, which has handlers of its own
         _handle_in_study(step, message)
         return
     if not old_state.started and not isinstance(message, ms.StartRun | ms.StartStudy):
         if isinstance(message, ms.COMMANDS):  # the sender of a command waits for a reply
             step.reply(Refused("there is no such run", rule="unknown-run", fix="see lab.runs()"))
         return
-    # A daily budget is renewed before the message can spend from it. A new leader's `Attach` is the exception: it stops
-    # the budget's clock at the last event, so a renewal before it would count the time without a leader as used.
+    # Renew a daily budget before the message can spend from it, unless a new leader takes over (`Attach`). That handler
+    # must first stop the budget's clock at the last event, or the time without a leader would count as used.
     has_daily_budget = old_state.day is not None
     if has_daily_budget and not isinstance(message, ms.Attach):
         days.renew_if_due(step)
@@ -143,7 +143,7 @@ def _follow_up(step: Step, old_state: RunState, message: ms.Message) -> None:
 
 def _follow_up_proposals(step: Step, old_state: RunState, message: ms.Message) -> None:
     """Bring the open proposals up to date with what has changed since `old_state`."""
-    # A queue has got new rules, which may change who decides its open proposals.
+    # `earlier_rules` grows when a queue gets new rules, which may change who decides its open proposals.
     if step.state.earlier_rules is not old_state.earlier_rules:
         new_rules.hand_over_votes(step)
     # One proposal's end may change the others. The handler of `Dispatch` has seen to that itself.
@@ -169,17 +169,18 @@ def _follow_pool(step: Step, message: ms.Message) -> None:
         shards.follow_pool(step, message)  # a shard is one worker's part of a map
         if step.state.queue is not None:
             walkers.follow_pool(step, message)
-    # A test of a proposal on past cases loses its job with the worker, or with the old leader's pool (`Attach`).
+    # A proposal's test on past cases runs as a job in the pool. End that job if its worker is gone, or if a new leader
+    # has taken over (`Attach`).
     if step.state.case_tests.recent and isinstance(message, ms.Attach | ms.WorkerSeen):
         job_reports.follow_pool(step, message)
 
 
 def _wake_if_needed(step: Step) -> None:
     """Wake a resting run if the step has given it work again. Otherwise only bring its status up to date."""
-    # The pool keeps no version of the graph while the run rests, so drop each `Publish`. `_wake` sends all versions.
+    # `Publish` sends a version to the pool, which keeps none while the run rests. So drop it; `_wake` sends them all.
     step.effects = [effect for effect in step.effects if not isinstance(effect, ef.Publish)]
     state = step.state
-    # A queue's stages never settle, so a finished queue would always seem to have nodes left.
+    # A queue's stages never count as ended, so a finished queue would always seem to have nodes left.
     if state.finished and state.queue is not None:
         return
     has_unsettled_nodes = state.left > 0
@@ -412,21 +413,21 @@ def _dispatch(step: Step, message: ms.Dispatch) -> None:
     budget_requests.watch(step)  # pauses the run at a limit of its budget, or resumes it if the work fits again
     attempts.dispatch(step, message)
     if step.state.queue is not None:
-        walkers.dispatch(step)
-    # A node did not fit into the budget, so the run may have to pause and ask for more.
+        walkers.dispatch(step)  # gives the waiting cases to walkers
+    # If this dispatch has met a node that the budget cannot pay for, the run may have to pause and ask for more.
     if step.exceeds_budget:
         budget_requests.watch(step)
 
 
 def _apply_proposals(step: Step) -> None:
-    """Apply the approved proposals that need not wait any longer, and end what has waited for them."""
+    """Apply the approved proposals that need not wait any longer, and release the nodes that were held for them."""
     if step.state.approved:
         proposal_kinds.land(step)
     # Go on with the tests of proposals on a queue's past cases. The end of a test may apply its proposal.
     if step.state.case_tests.recent:
         jobs.dispatch(step)
-    # End holds now, so that this dispatch submits their nodes. `_follow_up` only runs after the submissions, and the
-    # next dispatch needs another message, which may never come.
+    # Update the other proposals, the turns and the holds now, so that this dispatch submits the released nodes.
+    # `_follow_up` would do so only after the submissions, and the next dispatch needs a message that may never come.
     if step.events:
         aftermath.follow_proposals(step)
         turns.drop_needless_turns(step)
@@ -503,7 +504,7 @@ def _feature_tables() -> Iterator[Mapping[type, Handler]]:
     These modules load on first use (see `lazy_modules`). As a generator, this loads none beyond the wanted table.
     """
     yield {ms.MarkFiles: changed_files.mark_files}
-    yield {
+    yield {  # proposals, votes and agents
         ms.Propose: proposals.propose,
         ms.CastBallot: proposals.cast_ballot,
         ms.ProposeFinding: proposals.propose_finding,
@@ -514,12 +515,12 @@ def _feature_tables() -> Iterator[Mapping[type, Handler]]:
         ms.Called: agent_suspension.called,
         ms.SetToolPolicy: tool_votes.set_tool_policy,
     }
-    yield {
+    yield {  # model calls
         ms.CallsReported: reports.on_report,
         ms.ReserveCall: grants.on_agent_intent,
         ms.SetModels: grants.set_models,
     }
-    yield {
+    yield {  # queues
         ms.SetQueueTerms: commands.set_terms,
         ms.AddCases: commands.add,
         ms.RetryCases: commands.retry,
@@ -531,7 +532,7 @@ def _feature_tables() -> Iterator[Mapping[type, Handler]]:
         ms.ArchiveCases: commands.archive,
         ms.Poll: polls.request,
     }
-    yield {
+    yield {  # pruning, and studies
         ms.Prune: file_data.prune,
         ms.StartStudy: study.start,
         ms.AnswerRequest: requests.record_answer,

@@ -84,7 +84,7 @@ def evolve(state: RunState, event: ev.AnyEvent) -> RunState:
     """
     kind: type = type(event)
     new_state = _evolver_of(kind)(state, event)
-    for follow_ups in _FOLLOW_UPS:
+    for follow_ups in _FOLLOW_UPS:  # a table each for model calls, restarts and notes
         if kind in follow_ups:
             new_state = follow_ups[kind](state, new_state, event)
     if new_state.queue is not None:
@@ -95,7 +95,7 @@ def evolve(state: RunState, event: ev.AnyEvent) -> RunState:
     is_clock_running = new_state.since is not None
     if is_working != is_clock_running:
         running_since = event.at if is_working else None
-        new_state = update_clock(new_state, stopped=event.at, since=running_since)
+        new_state = update_clock(new_state, stopped=event.at, since=running_since)  # None leaves the clock stopped
     # The run cannot rest before the agents' `on_event` hooks have handled the last event that they get.
     last_for_agents = event.seq if is_hooked(new_state, event) else state.hookable
     # A proposal's estimate may be outdated by an event that tells how long nodes take, or how often they fail.
@@ -118,13 +118,14 @@ def _follow_up_queue(old_state: RunState, state: RunState, event: ev.AnyEvent) -
 
 def _follow_up_scheduling(old_state: RunState, state: RunState, event: ev.AnyEvent) -> RunState:
     """Return `state` after cleaning up behind ended attempts, and queueing the nodes that need not wait any longer."""
-    # Drop the waits, the moves between workers and the claims of leases whose attempts have ended.
-    has_waits = state.steps.parked or state.steps.given_up  # of attempts, for people or money
+    # Two sets list the nodes that wait for a person or for money: `parked` nodes keep their attempt, and `given_up`
+    # nodes have none. A wait can only have ended if the event has changed some node's record.
+    has_waits = state.steps.parked or state.steps.given_up
     if has_waits and state.nodes is not old_state.nodes:
         state = without_ended_waits(state)
-    if state.moves:
+    if state.moves:  # running nodes that are to move to another worker
         state = without_ended_moves(state)
-    if state.claims:
+    if state.claims:  # the locks that nodes with `exclusive=` hold or have asked for
         state = without_ended_claims(old_state, state)
     # Queue the nodes that were held back for an agent or for an approved change, and the clean-up nodes that are due.
     if old_state.holds or old_state.unapplied:
@@ -136,7 +137,7 @@ def _follow_up_scheduling(old_state: RunState, state: RunState, event: ev.AnyEve
 
 def is_hooked(state: RunState, event: ev.AnyEvent) -> bool:
     """Return whether an event is passed to agents' `on_event` hooks."""
-    if type(event) in _UNHOOKED:
+    if type(event) in _UNHOOKED:  # the lab's own bookkeeping
         return False
     # A queue's source node runs for each poll, and an agent would pay a model each time.
     if state.queue is not None and isinstance(event, ev.NodeStarted | ev.NodeSucceeded):
@@ -298,6 +299,7 @@ def _submitted(state: RunState, event: ev.AttemptsSubmitted) -> RunState:
     """Return the state with the event's nodes marked as submitted, and taken out of their queues.
 
     A dependent whose upstreams are now all done or submitted is queued. It can then wait for them in the pool.
+    Clean-up nodes are left out, because they do not count their upstreams.
     """
     new_records: dict[str, NodeRecord] = {}
     submitted_upstreams = Counter[str]()  # dependent -> how many of its upstreams this event submits
@@ -317,7 +319,7 @@ def _submitted(state: RunState, event: ev.AttemptsSubmitted) -> RunState:
 def _submitted_record(state: RunState, name: str, fence: int) -> NodeRecord:
     """Return a node's record for its new submission `fence`."""
     record = state.nodes[name]
-    # Late reports about the last few submissions may still come, so keep how often each of them has begun.
+    # Keep the number of starts of the last few submissions, so that a late report of a start is not counted twice.
     earlier_starts: tuple[int, ...] = ()
     if record.fence:  # with a fence of 0, the node was never submitted
         earlier_starts = (*record.earlier, record.begun)[-REMEMBERED:]
@@ -328,7 +330,7 @@ def _submitted_record(state: RunState, name: str, fence: int) -> NodeRecord:
         code=state.dag.entries[name].spec.code.digest.hex(),
         reuse=with_attempt_recipe(state, name),  # for the cache: the code and inputs of this attempt
         chained=record.unmet > 0,  # it waits in the pool for an upstream
-        saw=record.sees or state.version,  # the version in its `ctx.dag`; a wait for a decision pins it (`sees`)
+        saw=record.sees or state.version,  # the version in its `ctx.dag`, which stays the same after a wait
         # What belonged to the last submission is reset.
         due=None, repeats=0, begun=0, movable=False, checkpoints=0, spread=None, stale="", set_by="",
     )  # fmt: skip
@@ -407,12 +409,12 @@ def _node_succeeded(state: RunState, event: ev.NodeSucceeded) -> RunState:
         record = record._replace(started=record.started + 1, begun=1)
     new_records = {event.node: _succeeded_record(state, record, event)}
     ready_nodes = []
-    for name in non_cleanup_dependents(state, event.node):
+    for name in non_cleanup_dependents(state, event.node):  # clean-up nodes do not count their upstreams
         dependent = _after_upstream_succeeded(state.nodes[name])
         new_records[name] = dependent
         if not dependent.unmet and not dependent.submitted:
             ready_nodes.append(name)
-    # If this result was reported before those of its upstreams, it was held until now.
+    # A result that was reported before those of its upstreams has waited in `state.held`, and leaves it now.
     early_results = state.held
     if event.node in early_results:
         early_results = early_results.without([event.node])
@@ -421,7 +423,7 @@ def _node_succeeded(state: RunState, event: ev.NodeSucceeded) -> RunState:
         outstanding=state.outstanding - 1,  # attempts in the pool
         left=state.left - 1,  # unsettled nodes
         held=early_results,
-        produced=state.produced + event.result.size,
+        produced=state.produced + event.result.size,  # the bytes of all results
         **charges,
     )
     return enqueue(state, ready_nodes)

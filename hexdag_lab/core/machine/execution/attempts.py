@@ -3,7 +3,8 @@
 To *submit* a node is to hand a `Task` for it to the *pool*, the run's workers. The pool runs `slots` attempts at once,
 and takes `lookahead` more, so that a free worker need not wait for the leader. A node may even be *chained*: submitted
 before its upstreams have finished, so that the pool passes their results on. `unmet` counts such upstreams.
-A *lease* is the lock that a node with `exclusive=` has to hold while it runs.
+A *lease* is the lock that a node with `exclusive=` has to hold while it runs. Until it is submitted, a node waits in a
+priority queue, its *lane* (see `concurrency`). A *portion* is the nodes that leave their lanes together, in one event.
 
 Each submission of a node has a higher number, its *fence*. A report counts only for the latest fence of a node that is
 still in the graph. Any other report changes nothing. Submissions that relied on a failed attempt are taken back.
@@ -127,13 +128,13 @@ def _submit(step: Step) -> None:
         return
     tasks: list[Task] = []
     remaining_budget = purse(step.state)  # None if neither money nor the number of nodes is limited
-    last_wave = current_wave(step.state) if step.state.schedule == "waves" else None
+    last_wave = current_wave(step.state) if step.state.schedule == "waves" else None  # later waves have to wait
     # Submitting a portion may queue its dependents, which the next round can chain to it.
     while (room := slots + lookahead - step.state.at_work) > 0:
         portion = _take_portion(step, room, remaining_budget, last_wave)
         if portion.taken == _NOTHING_TAKEN:
             break
-        if portion.cache_misses:
+        if portion.cache_misses:  # record why these nodes cannot reuse a cached result
             step.emit(ev.ResultsMissed, why=FrozenDict(portion.cache_misses))
         step.emit(ev.AttemptsSubmitted, nodes=tuple(portion.fences.items()), **portion.taken._asdict())
         tasks += [_first_task(step, name) for name in portion.fences]
@@ -190,7 +191,10 @@ def _take_portion(step: Step, room: int, remaining_budget: Purse | None, last_wa
 def _add_to_portion(
     portion: _Portion, state: RunState, name: str, remaining_budget: Purse | None
 ) -> Literal["submitted", "waits", "over budget"]:
-    """Note a node's submission in `portion`, or the look-up or lease that has to come first. Return the outcome."""
+    """Add a node to `portion`, and return whether it is submitted, has to wait, or costs more than is left.
+
+    A node that needs a look-up in the cache or a lease waits, and `portion` gets that request instead.
+    """
     record, spec = state.nodes[name], state.dag.entries[name].spec
     cache_key, why_missed = to_look_up(state, name)
     if cache_key:  # the cache may have its result
@@ -234,7 +238,8 @@ def _may_submit(state: RunState, name: str, lane: str, last_wave: int | None) ->
         return not record.unmet and state.dag.level(name) <= last_wave
     if not record.unmet:
         return True
-    # Some upstreams are still in the pool, so the node can only go if it may be chained to them.
+    # Some upstreams are still in the pool, so the node would be chained to them. That needs a pool that takes nodes
+    # ahead, and no risky upstream, such as one that has side effects or has failed before.
     return bool(state.lookahead) and not _needs_finished_upstreams(state, spec) and not _has_risky_upstream(state, name)
 
 
@@ -290,6 +295,7 @@ def task_of(state: RunState, name: str) -> Task:
     durable = spec.durable if state.queue is None else True  # a queue's cases need a result long after it was made
     questions = answered(state, name) if record.decisions else ()  # a node that has never waited has asked none
     answers = FrozenDict({question.id: question.value for question in questions}) if questions else None
+    # A node that starts again recognises its earlier proposals by their content, unless it has given them a key.
     proposals = _unkeyed_proposals(state, name) if record.fence > 1 else ()  # a first submission has made none
     is_queue_source = is_source(state, name)
     return Task(
@@ -337,7 +343,7 @@ def task_of(state: RunState, name: str) -> Task:
         # For the node that fetches the cases of a queue
         is_source=is_queue_source,
         group="" if state.queue is None else state.queue.terms.group,
-        flagged=case_retries.flagged_keys(state) if is_queue_source else frozenset(),  # keys with refused values
+        flagged=case_retries.flagged_keys(state) if is_queue_source else frozenset(),  # keys that take no new value
         # For a node that is assigned to an agent
         proposer=spec.agent or EXECUTOR,
         runs=_runner(state, spec.agent),  # the agent's function, which runs instead of the node's
@@ -412,7 +418,7 @@ def _map_instructions(state: RunState, spec: NodeSpec, record: NodeRecord) -> Ma
     needs_resource = spec.requires or spec.exclusive
     if is_serial(state, spec) or (concurrency is None and needs_resource):
         concurrency = 1
-    # If `workers=` would give the map more workers, its worker advises that option when it runs short of CPU.
+    # If the map could use several workers, the worker watches its CPU, and suggests `workers=` if one core is too few.
     could_spread = spec.workers is None and state.slots > 1 and _may_spread(state, spec)
     return MapInstructions(
         source=spec.each,  # the argument that has the items
@@ -455,7 +461,7 @@ def _may_bundle(spec: NodeSpec, record: NodeRecord) -> bool:
     has_limits = spec.exclusive or spec.concurrency or spec.timeout is not None
     does_more_than_compute = spec.effects or spec.durable or spec.each  # it acts, or stores its result or its items
     is_plain = not (needs_certain_worker or has_limits or does_more_than_compute)
-    is_first_attempt = not (record.started or record.lost or record.saved)
+    is_first_attempt = not (record.started or record.lost or record.saved)  # no start, lost attempt or checkpoint
     return is_plain and is_first_attempt
 
 
@@ -475,7 +481,7 @@ def _upstream_inputs(state: RunState, entry: Entry) -> list[Input]:
         if is_cleanup and upstream.state is not NodeState.SUCCEEDED:
             is_required = any(param.name == wire.param for param in entry.spec.required())
             if is_required:
-                inputs.append(Input(wire.param, up="", fence=0, kept=NOTHING))
+                inputs.append(Input(wire.param, up="", fence=0, kept=NOTHING))  # `NOTHING` is a stored None
         # An upstream is void if it was skipped, or is optional and has failed. It gives no input.
         elif not upstream.void:
             # If the upstream has not finished, the pool will pass its result on, and finds it by name and fence.
@@ -506,7 +512,8 @@ def started(step: Step, message: ms.Started) -> None:
     Dask repeats an attempt by itself when a worker dies. `message.repeat` counts these repeats.
     """
     record = step.current(message)
-    if record is None:  # the attempt was taken back, or its result is already accepted
+    # The attempt was taken back, or its result is already accepted. It runs all the same, so the journal records that.
+    if record is None:
         return _record_uncounted_start(step, message)
     why = message.why
     if record.is_under_way:  # this is not the first report of a start
@@ -680,11 +687,12 @@ def suspended(step: Step, message: ms.Suspended, record: NodeRecord) -> None:
 def pool_changed(step: Step, message: ms.PoolChanged) -> None:
     """Record the pool's capacity if it has changed, unless the run rests."""
     state = step.state
-    if state.resting:  # the leader sends it the latest capacity when it wakes
+    if state.resting:  # when the run wakes, the leader reports the latest capacity again
         return
     old_capacity = (state.slots, state.lookahead, state.capabilities, state.regions)
     new_capacity = (message.slots, message.lookahead, message.capabilities, message.regions)
-    # A pool adapts if it starts workers on demand. Only a queue records that, for its status while it has no worker.
+    # A pool adapts if it starts workers on demand. Only a queue records that, so that its status does not report such a
+    # pool's lack of workers as a problem.
     did_adapt = state.queue is not None and state.queue.pool_adapts
     adapts = state.queue is not None and message.adapts
     if new_capacity != old_capacity or adapts != did_adapt:

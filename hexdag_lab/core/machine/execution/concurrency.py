@@ -81,11 +81,11 @@ def dequeue(state: RunState, from_frontier: int, from_lanes: Mapping[str, int], 
     went to the pool, and that now count against the limits of their lanes.
     """
     frontier = _without_first(state.frontier, from_frontier)
-    if not from_lanes:
+    if not from_lanes:  # all nodes came from the frontier, which has no limit to count against
         return state._replace(frontier=frontier)
     lanes = dict(state.lanes)
     for lane, count in from_lanes.items():
-        # `at_work` leaves out the lane's nodes that have ended since.
+        # Renew the lane's list of submitted nodes too, which frees the places of those that have left the pool.
         lanes[lane] = Lane(_without_first(lanes[lane].waiting, count), at_work(state, lane))
     state = state._replace(frontier=frontier, lanes=FrozenDict(lanes))
     return occupy_lanes(state, submitted)
@@ -127,8 +127,10 @@ class Taken(NamedTuple):
 
 
 class CandidateQueue:
-    """The next candidates while attempts are being chosen: the frontier, and all lanes with room; `last_wave` limits
-    them to the waves up to that one."""
+    """A working copy of all lanes, from which a dispatch takes nodes, the most urgent first.
+
+    It passes over a lane that is at its limit, and over nodes of a later wave than `last_wave`.
+    """
 
     def __init__(self, state: RunState, last_wave: int | None) -> None:
         self._state, self._last_wave = state, last_wave
@@ -148,7 +150,7 @@ class CandidateQueue:
             if lane != MAIN and not self._has_room(lane, name):
                 continue
             if self._last_wave is not None:  # with schedule="waves", later waves have to wait
-                wave = priority[0]
+                wave = priority[0]  # under that schedule, a node's priority is its wave
                 if wave > self._last_wave:
                     continue
             if best_entry is None or heap.first < best_entry:

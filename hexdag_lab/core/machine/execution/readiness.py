@@ -39,8 +39,9 @@ def non_cleanup_dependents(state: RunState, node: str) -> frozenset[str]:
 def recount_upstreams(state: RunState, names: Iterable[str], *, unblocks: bool = False) -> RunState:
     """Return the run's state with these nodes' counts and states derived again from their upstreams.
 
-    The nodes that may now be submitted are queued. If a node becomes settled or unsettled, its dependents follow.
-    With `unblocks`, they also follow a node that goes from blocked to skipped. Journals of 0.9 fold without that.
+    The nodes that may now be submitted are queued. If a node becomes settled or unsettled, its dependents are counted
+    again too. With `unblocks`, so are those of a node that goes from blocked to skipped, and thus has `passed`. Events
+    up to release 0.9 lack that flag, so that their journals give the same states as before.
     """
     dag, nodes, unsettled_count = state.dag, state.nodes, state.left
     # A heap by level, so that each node is visited after its upstreams.
@@ -74,7 +75,7 @@ def _recount_node(dag: Dag, nodes: Mapping[str, NodeRecord], name: str, record: 
     entry = dag.entries[name]
     # A clean-up node runs even after a failure, so it is never blocked. The module `cleanup` sets its `unmet`.
     if entry.spec.always:
-        if record.state not in _DERIVED or record.declined:  # it has begun, or its own `when=` has skipped it
+        if record.state not in _DERIVED or record.declined:  # it has begun or ended, or `when=` has skipped it
             return record
         return record._replace(state=NodeState.WAITING if record.unmet else NodeState.READY)
     upstreams = [nodes[wire.up] for wire in entry.wires]
@@ -92,9 +93,10 @@ def _recount_node(dag: Dag, nodes: Mapping[str, NodeRecord], name: str, record: 
 def _with_derived_state(
     record: NodeRecord, entry: Entry, upstreams: list[NodeRecord], nodes: Mapping[str, NodeRecord]
 ) -> NodeRecord:
-    """Return the record of a node that has not begun as blocked, skipped, waiting or ready, by its upstreams."""
+    """Return an unstarted node's record in the state that its upstreams imply: blocked, skipped, waiting or ready."""
     why_blocked = _why_blocked(entry, nodes)
-    # A void upstream has no result, because it was skipped, or is optional and has failed.
+    # A void upstream has no result, because it was skipped, or is optional and has failed. The node is skipped too if
+    # one of its required parameters needs that result.
     why_skipped = lacks(entry, nodes) if any(up.void for up in upstreams) else ""
     # If there is a reason for both, the node is blocked. But a skipped node stays skipped while its input is missing:
     # it counts as finished, so its dependents may have run.

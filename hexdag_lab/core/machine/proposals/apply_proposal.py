@@ -104,7 +104,7 @@ def _is_queued_in_pool(state: RunState, name: str) -> bool:
 
 
 def still_awaited_nodes(state: RunState, proposal: Proposal) -> tuple[str, ...]:
-    """Return the nodes that an approved proposal still waits for; without any, it can be applied."""
+    """Return the nodes that an approved proposal still waits for. If there are none, it can be applied."""
     # Say a node has asked to call a tool, and has since got new code or inputs. The node starts again, and may not want
     # that call any more. APPLIED would promise that the call runs, so the proposal waits until the node asks again.
     if proposal.call is not None and may_be_outdated(state, proposal.id):
@@ -145,8 +145,8 @@ def deciders(proposal: Proposal) -> str:
 def rebase_proposal(step: Step, proposal: Proposal, by: str) -> Changeset | None:
     """Return an open proposal's change, rebased on the latest version; None if the change cannot go on as it is.
 
-    With None, this function has ended the proposal, because it conflicts or is already applied. Or it has restarted
-    the vote, because the change now has code or parameters that the voters have not seen. `by` is named as the decider.
+    Before it returns None, it either ends the proposal, which conflicts or is already applied, or restarts the vote,
+    because the change now has code or parameters that the voters have not seen. `by` is named as the decider.
     """
     # Another change may have taken a node name that the lab had generated for this one.
     if new_names := free_names(step.state, proposal):
@@ -180,7 +180,10 @@ def rebase_proposal(step: Step, proposal: Proposal, by: str) -> Changeset | None
 def _describe_update(
     version: int, voted_change: Changeset, reloaded_change: Changeset, merged_change: Changeset
 ) -> str:
-    """Say which code or parameters a change has taken over from `version`; empty if it has taken none."""
+    """Return a sentence on the code or parameters that a change has adopted from `version`; empty if there are none.
+
+    The changesets are one change in three steps: as voted on, with others' reloaded code, and with their parameters.
+    """
     # Reloading and merging each return the very same object if they have nothing to bring in.
     if reloaded_change is not voted_change:
         # If the change is itself a reload, it has its own code, and has taken over its nodes' newer parameters.
@@ -212,15 +215,16 @@ def apply_change(step: Step, id_: str, by: str) -> None:
     if rebased is None:  # the proposal has just ended, or is up for a new vote
         return None
     proposal = step.state.proposals[id_]
-    # The ballots still cover a change whose rebase has only dropped what the run already has.
-    is_covered = keeps_ballots(step.state, rebased, proposal.changeset)
+    # The rebase drops the parts that another change has made already. The ballots stay valid, unless that other change
+    # has left such a node with a stale result.
+    are_ballots_valid = keeps_ballots(step.state, rebased, proposal.changeset)
 
     # A reload also takes in the nodes of its function that were added during the vote, which needs no new ballots.
     final_change = with_late_nodes(step.state, rebased, proposal) if rebased.reloads else rebased
     if isinstance(final_change, Conflict):
         return end_in_conflict(step, proposal, final_change, by)
-    # `_needed_new_vote` takes the proposal's changeset for what the ballots cover, and compares it with the final one.
-    if is_covered:
+    # `_needed_new_vote` asks for a new vote if the final change differs from the proposal's. So make the two equal.
+    if are_ballots_valid:
         proposal = replace(proposal, changeset=final_change)
 
     effect, checks = examine(step.state, final_change, id_, step.at, proposal)
@@ -258,7 +262,7 @@ def _restart_vote(
 def _needed_new_vote(step: Step, proposal: Proposal, rebased: Changeset, effect: Effect) -> NewVote | None:
     """Return the vote that an approved change needs, now that it has `effect`; None if its approval stands."""
     assert proposal.electorate is not None
-    # A change that differs from the one that was voted on is left to `vote_on_larger_effect`, below.
+    # The first test is for an unaltered change. `vote_on_larger_effect`, below, objects to one that differs.
     is_same_change = rebased.digest == proposal.changeset.digest
     if is_same_change and discards_unforeseen_work(step.state, proposal, effect.losses):
         return NewVote("it now throws away other work than was voted on")
@@ -311,8 +315,8 @@ def _vote_on_new_risk(state: RunState, proposal: Proposal, effect: Effect) -> Ne
     if repeated_nodes:
         why = f"{', '.join(repeated_nodes)} would now run again, and has side effects or was set by hand"
         return NewVote(why, people)
-    # Any person's yes covers the other two risks: an agent that keeps making a node run again, and a task for an agent
-    # that can act without a vote.
+    # Two risks remain, and any person's yes covers both: an agent that keeps making a node run again, and a task for an
+    # agent that can act without a vote.
     if any(ballot.choice is Choice.APPROVE for ballot in proposal.ballots_of_people):
         return None
     if new_electorate.often_rerun and not old_electorate.often_rerun:
@@ -371,13 +375,12 @@ def _commit_version(step: Step, proposal: Proposal, rebased: Changeset, effect: 
         refreshed=reruns_due_to_edits(step.state, rebased),
         # A revert restores results, which are marked as stale if their inputs have changed during the vote.
         outdated=stale_restored_nodes(step.state, rebased),
-        # The cases that follow give a queue's new version a verdict (`is_watched`), and only the first case of each
-        # group counts (`counts_groups`). Each rule has its own flag, so that journals from before it fold as they did.
-        is_watched=is_queue,
-        counts_groups=is_queue,
-        unblocks=True,
+        # Each of these flags turns on a rule that older journals lack, so that those give the same states as before.
+        is_watched=is_queue,  # the queue's next cases give this version a verdict
+        counts_groups=is_queue,  # only the first case of each group counts for that verdict
+        unblocks=True,  # a blocked node that is now skipped frees the nodes below it
     )
-    step.act(ef.Publish(version, rebased))
+    step.act(ef.Publish(version, rebased))  # sends the version to the workers
     # A study that has made the proposal, or a trial run before the vote, may have computed the new nodes already.
     reuse_study_results(step, proposal)
     inform_study(step, proposal.id)
@@ -396,10 +399,11 @@ def _withdraw_obsolete_attempts(step: Step, rebased: Changeset, effect: Effect) 
     discarded_nodes = [name for name in (*effect.restart, *effect.cancel, *effect.rerun) if name in state.nodes]
     # Other nodes were merely submitted too early, because the change alters them or a node above them.
     early_nodes = _submitted_too_early(state, rebased)
-    # So were the nodes below all of these, and below a node whose result or notes the change alters.
+    # Also take back the submitted nodes below both kinds, and below a node whose result or notes the change alters.
     dependent_nodes = step.submitted_below([*discarded_nodes, *early_nodes, *rebased.results, *rebased.notes])
     withdrawn_nodes = sorted({*early_nodes, *dependent_nodes} - set(discarded_nodes))
-    # `recall` only tells the pool, so an event has to follow. For the discarded nodes, that is `VersionCommitted`.
+    # `recall` tells the pool, but does not change the state. `AttemptsWithdrawn` does so for the withdrawn nodes, and
+    # the caller's `VersionCommitted` for the discarded ones.
     if withdrawn_nodes:
         step.recall(withdrawn_nodes)
         step.emit(ev.AttemptsWithdrawn, nodes=tuple(withdrawn_nodes), why=f"changed in v{state.version + 1}")
@@ -414,7 +418,7 @@ def _submitted_too_early(state: RunState, change: Changeset) -> set[str]:
     # A map (it has `each`) is submitted with its finished items. They no longer count if people's notes to it change.
     maps_with_new_notes = [name for name in change.notes if name in nodes and state.dag.nodes[name].each is not None]
     altered_nodes = {*rewired_nodes, *change.nodes, *change.results, *input_readers, *maps_with_new_notes}
-    # If an altered node has begun, the change's `running=` says what happens to it.
+    # Take only the altered nodes that have not begun. For the others, the change's `running=` says what happens.
     queued_nodes = {name for name in altered_nodes if name in nodes and _is_queued_in_pool(state, name)}
     # The pool passes results on by itself, so a node may even be running while the lab still counts its upstreams as
     # unfinished (`unmet`). If such a node is rewired, it may be working on an input that it no longer has.

@@ -57,10 +57,10 @@ def examine(
     checks += subgraph_checks(state, rebased)
     if state.queue is not None:
         checks += _queue_checks(state, rebased)
-        change_plan = _without_stages(state, rebased, change_plan)
+        change_plan = _without_stages(state, rebased, change_plan)  # only cases start stages, and a change never does
     if voted_proposal is None:
         effect = effect_of(state, rebased, change_plan, seed, at)
-    else:
+    else:  # update the effect that the voters saw, so that the caller can compare the two
         effect = effect_now(state, rebased, change_plan, voted_proposal, at)
     checks += _budget_checks(state, rebased, change_plan, effect, at, is_before_vote=voted_proposal is None)
     return effect, tuple(checks)
@@ -102,8 +102,8 @@ def _input_checks(state: RunState, rebased: Changeset) -> list[Check]:
     target = rebased.target
     assert target is not None
     inputs = inputs_after(state.inputs, rebased)
-    # A queue passes each case to the parameter that is named like its source, so that name counts as an input.
-    # The exception is a source that is a node of the graph.
+    # A queue's source is the input or node that holds its cases. Unless it is a node, its name counts as an input here,
+    # with a placeholder for a value, because the queue passes each case to the parameter of that name.
     if state.queue is not None and state.queue.terms.source not in target:
         inputs = inputs.updated({state.queue.terms.source: NOTHING})
     affected_nodes = {*rebased.added, *rebased.changed, *(down for _, down in rebased.edges)}
@@ -217,7 +217,7 @@ def _count_checks(state: RunState, seat: Seat, proposal: Proposal) -> list[Check
 
 def _repetition_checks(state: RunState, seat: Seat, proposal: Proposal) -> list[Check]:
     """Return a failed check if an agent repeats one of its own proposals."""
-    # A person may repeat a proposal. So may `hx.check`, whose proposals have a `fix`: the user may want it after all.
+    # A person may repeat a proposal. `hx.check` may offer a fix again, because the user may want that fix after all.
     if seat.human or proposal.fix is not None:
         return []
     earlier_proposal = _find_repeated_proposal(state, proposal)
@@ -250,12 +250,12 @@ _CAME_TO_NOTHING = frozenset({
 
 
 def _catalog_checks(state: RunState, seat: Seat, proposal: Proposal) -> list[Check]:
-    """Check that an agent which is limited to the catalog adds only its operations, and does not understate a cost."""
-    if not seat.catalogued:
+    """Return a failed check for each new node that is not from the catalog or understates its cost, or a passed one."""
+    if not seat.catalogued:  # only an agent that is limited to the catalog is checked
         return []
     failures = []
     for name, spec in sorted(proposal.changeset.new_specs.items()):
-        if _is_allowed_without_catalog(state, seat, name, spec):
+        if _is_allowed_without_catalog(state, seat, name, spec):  # it brings no new code, as with a task
             continue
         catalog_cost = least_cost(state.operations, spec)
         if catalog_cost is None:
@@ -355,6 +355,7 @@ def _budget_checks(
     if state.queue is None and (refusal := refusal_of_maps(limits, rebased.new_specs.values())):
         return [Check("budget", False, refusal.message, "", refusal.fix)]
 
+    # Work that the change spares is deducted: nodes that were still to run, and that it removes or replaces.
     added_specs, spared_specs = added_and_spared_specs(state, rebased, change_plan)
     extra_cost = _total_cost(added_specs) - _total_cost(spared_specs)
     extra_nodes = len(rebased.added) - sum(_has_not_begun(state, name) for name in rebased.removed)

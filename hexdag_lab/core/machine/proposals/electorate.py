@@ -46,10 +46,10 @@ def plain_electorate(state: RunState, proposal: Proposal) -> Electorate:
         proposer,
         state.owner,
         opened_at=proposal.at,
-        additive=False,  # only a change of the graph can be one that merely adds nodes
+        additive=False,  # "it only adds nodes", which `electorate_of_change` sets for a change of the graph
         earned=earned_trust,
-        rule_changes=len(state.earlier_rules),  # tells under which of a queue's rules the vote has opened
-        counts_owners_no=True,  # False only in journals up to release 0.9
+        rule_changes=len(state.earlier_rules),  # how often a queue's rules had changed when this vote opened
+        counts_owners_no=True,  # an owner who is no member can vote no; up to release 0.9, that had no weight
     )
 
 
@@ -212,9 +212,9 @@ def _nodes_needing_person(state: RunState, proposal: Proposal) -> tuple[str, ...
         if is_source_text or is_risky_operation or spec.code.has_new_prompt:
             risky_nodes.add(name)
     risky_nodes.update(acting_tasks(state, proposal))  # tasks for agents that can act without a vote
-    # Every agent needs a person to repeat finished actions, with `actions=True`. A planner also needs one whenever a
-    # node with side effects may run a second time. Other agents do only in the cases of `with_rerun_risks`.
-    risky_nodes.update(proposal.changeset.repeats_actions)
+    risky_nodes.update(proposal.changeset.repeats_actions)  # reruns with `actions=True`, which repeat finished actions
+    # A planner needs a person whenever a node with side effects may run a second time. For other agents, see the
+    # narrower rule of `with_rerun_risks`.
     if proposer is not None and proposer.plans:
         risky_nodes.update(_repeated_effects(state, proposal))
     return tuple(sorted(risky_nodes))

@@ -31,8 +31,8 @@ def proposal_made(state: RunState, event: ev.ProposalMade) -> RunState:
     proposal = event.proposal
     state = signature_used(state, proposal.by, proposal.proof)  # so that nobody can use the signature again
     if proposal.changes_graph:
-        # The user is told why an agent has last failed to propose. A new proposal clears that failure, but counts as
-        # a failure itself if the agent has reached a cap, which is one of its limits in `hx.Caps`.
+        # The state keeps an agent's last failure to propose, to show it to the user. A new proposal clears it. But if
+        # the agent has reached a limit of its `hx.Caps`, that is recorded as the new failure.
         state = without_failure(state, proposal.by, "propose")
         if why := _why_caps_stop_agent(state, proposal):
             state = with_failure(state, proposal.by, AgentFailure("propose", why))
@@ -74,7 +74,7 @@ def _why_caps_stop_agent(state: RunState, proposal: Proposal) -> str:
     failed_checks = [check for check in proposal.checks if check.rule == "caps" and not check.ok]
     if not failed_checks or proposal.by not in state.seats:
         return ""
-    # All four caps fail under the same rule, so the two that matter are compared again.
+    # The checks of all four caps have the same `rule`, so test the caps on proposals and on depth again here.
     caps = state.seats[proposal.by].limits
     earlier_count = sum(other.by == proposal.by and not other.renews for other in state.proposals.values())
     is_too_many = caps.proposals is not None and earlier_count >= caps.proposals
@@ -113,13 +113,13 @@ def _fields_set_by(event: ev._Moved, proposal: Proposal) -> dict[str, Any]:
             fields: dict[str, Any] = {"version": event.version or None}  # only a change of the graph has a version
             effect = event.effect or proposal.effect  # the event has an effect only if that has changed since the vote
             if effect is not None and event.lost is not None:
-                fields["effect"] = _replace(effect, lost=event.lost)
+                fields["effect"] = _replace(effect, lost=event.lost)  # the seconds of work that were discarded
             return fields
-        case ev.ProposalApproved():
+        case ev.ProposalApproved():  # its place in the journal, the nodes that it waits for, and those held back
             return {"approved": event.seq, "waits": event.waits, "holds": event.holds}
-        case ev.ProposalRejected():
+        case ev.ProposalRejected():  # a check that has failed since the vote, and how many past cases it broke
             return {"broken": event.broken, "broken_cases": event.broken_cases}
-        case ev.ProposalConflicted():
+        case ev.ProposalConflicted():  # `other`, here and below, is the proposal that has prevailed
             return {"conflict": event.conflict, "other": event.other}
         case ev.ProposalSuperseded():
             return {"other": event.other}

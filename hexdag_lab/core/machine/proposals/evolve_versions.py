@@ -61,7 +61,10 @@ def version_committed(state: RunState, event: ev.VersionCommitted) -> RunState:
 
 
 class _NodeRecords:
-    """The records of a run's nodes while a new version is applied to them, with the two totals that follow them."""
+    """A working copy of a run's node records, to which a new version is applied step by step.
+
+    Each step keeps the counts of submitted and of unsettled nodes in line. `gone` has the records of removed nodes.
+    """
 
     def __init__(self, state: RunState, new_dag: Dag, event: ev.VersionCommitted) -> None:
         self.old_state, self.dag, self.event = state, new_dag, event
@@ -83,7 +86,7 @@ class _NodeRecords:
         for name in self.event.changeset.added:
             # If a removed node had this name, the new node continues its fence and its counts of executions (`begun`,
             # `earlier`). Otherwise, a late report of the removed node could count for the new one. Any other node
-            # starts at the run's own fence, above which all its attempts are numbered.
+            # starts at the run's fence, the number from which the run counts the submissions of each node.
             prior = self.gone.get(name) or NodeRecord(fence=self.old_state.fence)
             record = NodeRecord(version=self.event.version, fence=prior.fence, begun=prior.begun, earlier=prior.earlier)
             self.nodes = self.nodes.set(name, record)
@@ -98,8 +101,10 @@ class _NodeRecords:
             self.submitted_count -= record.submitted
             self.unsettled_count += record.state in SETTLED
             # In a plain rerun, somebody asks for the same code on the same inputs again. The cache must not answer it.
-            is_requested = name in self.event.changeset.results
+            is_requested = name in self.event.changeset.results  # where None means "run it again"
             is_plain_rerun = is_requested and not self._has_new_code_or_inputs(name, reopened_nodes)
+            # `untried` forgets earlier failures. `reuse` tells the cache how the last result was made, and `items` has
+            # the items that a map need not run again.
             new_record = untried(record)._replace(
                 state=NodeState.WAITING, submitted=False, result=None, place="", saved=None, waits_for="",
                 decision=None, failure=None,
@@ -118,7 +123,7 @@ class _NodeRecords:
         for name in self.event.changeset.changed:
             record = self.nodes[name]
             if name not in reopened_nodes and record.state in (NodeState.WAITING, NodeState.READY, NodeState.BLOCKED):
-                # A map retries its failed items. Its progress is reset, because it may get other items.
+                # A map retries its failed items (`reopened`). It may get other items, so reset its count (`uncounted`).
                 items = record.items.reopened().uncounted()
                 self.nodes = self.nodes.set(name, untried(record)._replace(items=items))
 
@@ -138,6 +143,7 @@ class _NodeRecords:
             record = self.nodes[name]
             self.submitted_count -= record.submitted
             self.unsettled_count -= record.state not in SETTLED
+            # A restored result comes with the map items and the model calls of the version that it is taken from.
             items = _items_of_outcome(self.old_state, name, outcome)
             record = record._replace(items=items, calls=_calls_of_outcome(self.old_state, name, outcome))
             may_fail = self.dag.entries[name].spec.may_fail
@@ -169,10 +175,10 @@ def _with_version(state: RunState, dag: Dag, event: ev.VersionCommitted) -> RunS
         event.proposal,
         event.at,
         inputs=inputs,
-        scored=event.scored,
+        scored=event.scored,  # whether the run's objective will show which voters were right
         from_cells=_is_from_cells(state, event),
         reloads=event.changeset.reloads,
-        subgraphs=remaining(previous_version.subgraphs.updated(event.changeset.subgraphs), dag),
+        subgraphs=remaining(previous_version.subgraphs.updated(event.changeset.subgraphs), dag),  # minus removed nodes
     )
     return state._replace(dag=dag, inputs=inputs, versions=(*state.versions[:-1], previous_version, version))
 
@@ -183,6 +189,7 @@ def _update_scheduler(state: RunState, event: ev.VersionCommitted, reopened_node
     # A node's rank is the length of the longest chain below it. Nodes of a higher rank are submitted first.
     new_ranks = rank_changes(state.ranks, dag, {up for up, _ in change.edges}.union(change.nodes))
     state = state._replace(ranks=state.ranks.update(new_ranks))
+    # A scheduled retry belongs to an attempt that no longer counts.
     state = _without_retries(state, {*change.removed, *change.changed, *reopened_nodes})
 
     # Work out again which nodes are ready, among those that the change affects and their direct dependents.
@@ -208,7 +215,7 @@ def _with_applied_change(state: RunState, event: ev.VersionCommitted) -> RunStat
     Another proposal may have added some of them first. The change that was voted on remains in `Proposal.first`.
     """
     proposal = state.proposals.get(event.proposal)
-    if proposal is None:  # a trial can try out a change without a proposal
+    if proposal is None:  # a trial simulates a version, and its change need not belong to a proposal
         return state
     voted_change = proposal.changeset
     # A rebase drops the parts that the graph has already, so equal sizes mean that it has dropped none.
