@@ -1,8 +1,8 @@
 """Values as bytes: JSON if that preserves the types, else a pickle.
 
-A pickle is only read after a check of its origin (see `runtime.journal.hmac_key`). `original` has the form of results
-in a worker's memory. The third codec, `plain`, is for results of a study, and for values that would be JSON
-if they held no `hx.Score`.
+A pickle is only read after a check of its origin (see `runtime.journal.hmac_key`). The third codec, `plain`, is for
+results of a study, and for values that would be JSON if they held no `hx.Score`. How a worker holds a result in its
+memory is in the module `original`.
 """
 
 from __future__ import annotations
@@ -86,7 +86,7 @@ def deserialize(codec: str, data: bytes, buffers: Iterable[Any] = (), *, writabl
     try:
         if codec == "json":
             return from_json(data)
-        if codec == "json+zlib":
+        if codec == "json+zlib":  # from `compress`. The limit keeps a few bytes from filling this process's memory
             return from_json(zlib.decompressobj().decompress(data, MAX_COMPRESSED))
         with figures_closed(data):  # unpickling a Matplotlib figure opens it, and Jupyter would draw it
             return loads(data, buffers, writable=writable)

@@ -1,7 +1,7 @@
 """`execute`: runs one attempt of a node, from a `Task` to an `AttemptOutcome`. It never raises.
 
 An exception would make the pool fail all tasks that depend on this one. So an error is sent in a report, and the
-outcome is empty. If an upstream has no value, the attempt ends at once without a report: the controller cancels it.
+outcome is empty. If an upstream has no value, the attempt ends at once, and the node is not called.
 
 A `Task` describes the attempt. Its `fence` rises with each submission of the node, so the lab can tell old reports.
 `task.each` is set for a map. A *chained* attempt was submitted before its upstreams ended, and gets their outcomes from
@@ -101,6 +101,7 @@ def execute(
     """Run one attempt, report on it through `send`, and return its outcome for the attempts chained below it.
 
     `upstream` has the outcomes of the upstream attempts in this pool. If one has no value, the node is not called.
+    The controller cancels an attempt that is chained to that upstream, and needs a report of the loss for any other.
     """
     if missing_upstreams := {name for name, outcome in upstream.items() if not outcome.ok}:
         _report_lost_inputs(task, missing_upstreams, send)
@@ -168,7 +169,7 @@ class _Poll(NamedTuple):
 
 
 class _Attempt:
-    """An attempt that has reported its start. Hand out no method of it, which would keep its inputs in memory."""
+    """An attempt that has reported its start. Use no method as a callback: that would keep the inputs in memory."""
 
     def __init__(
         self, task: Task, upstream: Mapping[str, AttemptOutcome], send: SendMessage, services: WorkerServices,
@@ -209,7 +210,7 @@ class _Attempt:
         self._stopwatch.restart()  # the imports of a new worker are not the node's work
         is_sampled = task.sample and loaded.sample is not None  # a trial may run on a sample of the inputs
         with printing(partial(_send_output, task, send), cell.copy) as printed, cell.recording(printed):
-            # Code that came as text runs here already, so its files and model calls are recorded too.
+            # `prepare_code` executes code that was proposed as text, which may already read files and call models.
             with (
                 imports,
                 Watch(task, send, own_process=services.threads is not None) as file_watch,
@@ -239,7 +240,7 @@ class _Attempt:
                     value = _call_map(
                         loaded, arguments, earlier_items, ctx, self._safe_points, services, file_watch, send
                     )
-            seconds = max(0.0, self._stopwatch.seconds() - scope.waited())  # to wait for a person is no work
+            seconds = max(0.0, self._stopwatch.seconds() - scope.waited())  # without the time spent waiting for people
             files = file_watch.files()
 
             # 4. Keep the result, and start its preview.
@@ -247,12 +248,13 @@ class _Attempt:
             if task.is_poll:
                 poll = _read_poll(value, scope, services, send)
                 value = None  # as an ordinary result, it would stay on disk for every poll
-                preview = None if preview is None else False  # a preview function would only get that None
+                # Keep the default (None), but turn the node's own preview function off: it would only get that None.
+                preview = None if preview is None else False
             result = _hold_result(value, services)
             showing = Showing(cell, services.keep)
             showing.begin(value, result, preview, ctx.metrics)
-        # Drop the value, and the inputs, one of which the node may have returned: `_report_success` says why. To return
-        # is not enough, because a traceback that the node has kept would keep this frame.
+        # The result's buffers are copied later if anything still refers to them. So drop the value, and the inputs,
+        # which the node may have returned. Returning is not enough: the node may have kept a traceback with this frame.
         del value, params, arguments, earlier_items, ctx
         return _Success(result, showing, scope.attempt, seconds, is_sampled, files, poll)
 
@@ -265,7 +267,10 @@ class _Attempt:
 
         @off_the_loop()  # to save may block, which must not stop the event loop that async nodes share
         def save(state: Any, bookmark: Bookmark | None) -> None:
-            """Pass a safe point, and store the node's state. `bookmark` counts its questions and proposals so far."""
+            """Store the node's state as a checkpoint. Here the lab may move the attempt to another worker.
+
+            `bookmark` counts the node's questions and proposals so far, so that a resumed attempt goes on after them.
+            """
             printed.flush()
             if state is UNCHANGED:  # there is no new state to store
                 safe_points.reach(None, bookmark)
@@ -273,7 +278,7 @@ class _Attempt:
                 stored_state = _store_checkpoint(state, services)
                 safe_points.reach(stored_state, _with_metrics(bookmark, metrics, services))
 
-        # If an agent runs the node, the node's own function describes the agent's task.
+        # If an agent runs the node, `Given` wraps the node's own function, which then describes the agent's task.
         own_function = loaded.fn.fn if isinstance(loaded.fn, Given) else None
         send_in_order = printed.before(self._send)  # a message must not overtake what the node has printed
         read_dag = partial(services.dag, task)
@@ -336,12 +341,12 @@ def load_code(task: Task, code: bytes, send: SendMessage, services: WorkerServic
     """Return the loaded code of an attempt, after its `setup=` has run under the node's timeout."""
 
     def run_setup(setup: Callable[[], None]) -> None:
-        # A map's timeout is that of one item.
+        # The `setup=` of a map may take as long as one of its items.
         timed_task = task if task.each is None else task._replace(timeout=task.each.timeout)
         with ImportClock(lambda: None):  # so that imports do not count towards the timeout
             call_in_time(timed_task, lambda _: setup(), services)
 
-    # Loading runs the statements again that made globals which cannot be pickled. Say so in the node's log.
+    # A global that cannot be pickled is rebuilt here from the statement that made it. Say so in the node's log.
     traits = traits_of(code)
     for statement in () if traits is None else traits.rebuilt:
         send(Note(time.time(), task.node, task.fence, f"built again on the worker: {statement}", attempt=task.attempt))
@@ -483,8 +488,9 @@ def _node_scope(
         calls.is_private = is_private  # they were private while the code was loaded
     read_input_ids = partial(_input_ids, task, loaded, classes, upstream, services)  # only a tool call needs them
     steps = AttemptSteps(task, calls, services.withdrawal, classes, read_input_ids, log, is_private, task.is_exclusive)
+    # Show the steps' warnings to the user, unless they come from a study's code, which nobody has approved.
     is_study_code = task.confined is not None
-    if not is_study_code:  # nobody has approved a study's code, and its warnings are not shown in the user's process
+    if not is_study_code:
         steps.notify = send
     model_recorder = services.broker if calls is None else calls.scope
     return StepScope(steps, model_recorder)
@@ -508,16 +514,17 @@ def _explaining_stand_ins(scope: StepScope, arguments: dict[str, Any]) -> Iterat
 def _call_without_listening_items(
     loaded: LoadedCode, task: Task, arguments: dict[str, Any], ctx: RunContext, services: WorkerServices, watch: Watch
 ) -> Any:
-    """Call the node, and leave the listening items out of its inputs.
+    """Return the node's result, after calling it without the listening items in its inputs.
 
     An item of an upstream map *listens* if it waits in `ctx.receive()`. In a dry run or a trial no message can come,
-    so the map has put the mark `WOULD_LISTEN` in the place of that item's result. The node must not take it for one.
+    so the map has put the mark `WOULD_LISTEN` in place of that item's result. The node must not see the mark as data.
     """
     if not task.gets_no_messages:
         return _call_node(loaded, task, arguments, ctx, services, watch)
     inputs = listening_items.PlainInputs(arguments)
     value = _call_node(loaded, task, inputs.arguments, ctx, services, watch)
-    return inputs.completed(value)  # a dict with the same keys gets the marks back, for the next map
+    # If the node returns a dict with the keys of the map's items, put the marks back, so that the next map sees them.
+    return inputs.completed(value)
 
 
 def _call_node(
@@ -597,7 +604,8 @@ def call_in_time(
     context = copy_context()  # with a timeout, the call runs on another thread, which needs these context variables
     import_clock = clock.get()
     slot_claim = services.seat or SlotClaim(function_of(task))  # there is no `seat` outside of a pool
-    running = RunningCall(Awaiting(slot_claim, task.label or task.node, log))  # the handle that can stop the call
+    # `running` can stop the call. `Awaiting` tells the shared event loop how to treat the call, if it is async.
+    running = RunningCall(Awaiting(slot_claim, task.label or task.node, log))
     if services.withdrawal is not None:
         services.withdrawal.watch(running)
     step_scope = current_scope()  # None while the code is being loaded

@@ -115,9 +115,10 @@ def calls_of(task: Task, send: SendMessage, services: WorkerServices, *, is_priv
         # The lab notes each route (address and model) that a node calls, and later lets a study's experiments call only
         # those. A trial of a proposal must not add to that list, because nobody has approved its code yet.
         notes_routes=task.kind.is_real,
-        may_wait=task.is_in_run,  # as for more budget; a trial or a study waits for nobody
+        may_wait=task.is_in_run,  # only a run may wait for more budget; a trial or a study waits for nobody
     )
-    # If the budget runs out, a node with `effects=True` waits on its worker, since a restart could repeat an effect.
+    # If the budget runs out, an attempt is normally suspended, and starts again later. That could repeat a side effect,
+    # so a node with `effects=True` waits on its worker instead.
     calls.may_have_acted = task.effects
     return calls
 
@@ -143,8 +144,8 @@ def _lend_slot_while_idle(attempt: AttemptSteps, calls: AttemptCalls, slot_claim
                 restore = generator_restores.pop()
                 restore()
 
-    # Others may need a counted capability that it holds, such as one of two GPUs. With this flag, a question in the
-    # node's own code ends the attempt, instead of waiting in place for the answer.
+    # Lending the slot does not free a counted capability, such as one of two GPUs. So if the attempt holds one, this
+    # flag makes a question in the node's own code suspend the attempt, instead of waiting in place for the answer.
     attempt.holds_scarce |= bool(slot_claim.scarce)
     calls.waits.on_idle = on_idle
 
@@ -190,10 +191,11 @@ def recording_steps(scope: StepScope, services: WorkerServices) -> Iterator[None
         if services.seat is not None:
             _lend_slot_while_idle(attempt, calls, services.seat)
         services.answers.listeners[attempt.task.id] = calls.put  # passes the lab's answers on to the waiting steps
-    if services.withdrawal is not None:
+    if services.withdrawal is not None:  # if the lab withdraws the attempt, its waiting steps have to end too
         services.withdrawal.on_request = attempt.note_withdrawn
     try:
-        with scope.entered(), outlasting_timeouts(scope):  # a question stays open after a timeout in the node's code
+        # If a timeout in the node's own code runs out during a question, wait for the answer, and start the node again.
+        with scope.entered(), outlasting_timeouts(scope):
             yield
     finally:
         # Drop the two callbacks that would keep the node's inputs in memory.
@@ -204,5 +206,5 @@ def recording_steps(scope: StepScope, services: WorkerServices) -> Iterator[None
             calls.may_wait = False
             calls.waits.on_idle = lambda is_idle: None
             calls.flush()
-        attempt.join_waiting_threads()  # if a step has ended the attempt, lets them run their `finally` blocks
+        attempt.join_waiting_threads()  # if a step has ended the attempt, lets its threads run their `finally` blocks
         scope.raise_if_ended()

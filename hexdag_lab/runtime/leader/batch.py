@@ -53,7 +53,7 @@ class Batch:
         self._earliest_time, self._sign, self._takes_params = earliest_time, sign, takes_params
         self.sent: list[InboxItem] = []  #: messages from one run to another, which are not decided yet
         self.states: dict[str, RunState] = {}  #: run -> its state after the batch, if it has events
-        self.touched: dict[str, None] = {}  #: the runs that still need a `Dispatch`, as an ordered set
+        self.touched: dict[str, None] = {}  #: ordered set of the runs that still need a `Dispatch` of ready nodes
         self.started: list[str] = []  #: the runs that this batch starts
         self.events: dict[str, list[AnyEvent]] = {}  #: run -> its new events
         self.rows: dict[str, list[bytes]] = {}  #: `events`, encoded for the journal
@@ -80,10 +80,10 @@ class Batch:
             self.states[run] = state
             self.events.setdefault(run, []).extend(events)
             self.rows.setdefault(run, []).extend(rows)
-        if state.started:
+        if state.started:  # the run may have nodes to submit now, so add it to the set
             self.touched[run] = None
-        # Sort the effects. Replies, messages to other runs and new entries of the cache (`Index`) belong to the commit.
-        # The others are carried out after it, with all of a run's `Forget`s as one.
+        # Replies, messages to other runs and new entries of the cache (`Index`) become part of the commit.
+        # The other effects are carried out after it, with all of a run's `Forget`s as one.
         for effect in effects:
             if isinstance(effect, ef.Reply):
                 if item is not None:

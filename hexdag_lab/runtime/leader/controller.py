@@ -423,7 +423,7 @@ class Controller:
             if not items:
                 continue
             try:
-                await self._look_for_new_keys(items)  # API keys, which a queue's next cases must get
+                await self._look_for_new_keys(items)  # if the user has changed an API key, a queue must use it now
                 async with self._turn:  # no run is deleted during a step
                     await self._step(items)
             except (HexdagError, OSError) as error:  # as when the lead is lost, or the store has failed
@@ -483,6 +483,7 @@ class Controller:
 
         A commit that fails has written nothing, so this calls itself to decide the messages again. If one message is
         to blame, that call passes the commit's error as `reject_with`, and the message fails with that error.
+        `_needs_redeciding` leaves out the messages that were handled without a commit, such as a node's output.
         """
         batch = self._decide_all(self._runs.spread(items), reject_with)  # `spread` copies a broadcast to each run
         self._uncommitted_states = batch.states  # a planned stop must also wait for the actions that this step begins
@@ -492,7 +493,7 @@ class Controller:
             # Another lab has taken a node's `exclusive=` lease, so that node's result must not count. Report the loss
             # first, and then decide the messages again.
             await self._step([*self._lost_lease_reports(failed_guard.key), *filter(_needs_redeciding, items)])
-        except StoreFull as store_full:
+        except StoreFull as store_full:  # callers in this process get the error, and other messages wait for room
             self._postpone(items, store_full)
         except SchemaError as write_error:  # a message cannot be journaled, such as a graph that is too large
             if len(items) > 1:  # take them one by one, so that only that message fails
@@ -628,23 +629,24 @@ class Controller:
                 self._task(self._loader.adopt_as_asked(item, message, self._lead.owner))
             case store_schema.PruneRun() | store_schema.DeleteRun():
                 self._task(self._free_disk(item, message))
-            case Refused() | int():  # the answer of such a task
+            case Refused() | int():  # the answer of such a task: a refusal, True, or a number
                 batch.replies.append((item, message))
             case _:
                 self._decide_in_core(batch, item, message)
 
     def _decide_in_core(self, batch: Batch, item: InboxItem, received: ms.Message) -> None:
-        """Check a message, and let the run's state machine decide it."""
+        """Let the run's state machine decide a message, after `admit` has checked its fields and signed it."""
         run = item.run
         message = admit(received, item, batch.state(run), self._shipping, self._keys)
         if isinstance(message, Refused):
             batch.replies.append((item, message))
             return
-        if isinstance(message, ms.CallsReported):  # the answer tells the attempt whether to stop, and how fast to call
+        # An attempt that reports its model calls is told in reply whether to end, and how fast it may call.
+        if isinstance(message, ms.CallsReported):
             message = self._with_closing_and_pace(run, batch.state(run), message)
         was_resting = batch.state(run).resting
         batch.apply(run, message, item)
-        # Only live runs hear when the pool's capacity changes. So a run gets the latest one when it wakes or starts.
+        # A change of the pool's capacity is not sent to resting runs. So tell a run when it wakes, or when it starts.
         capacity = self._runs.offered
         has_woken = was_resting and not batch.state(run).resting
         is_start = isinstance(message, ms.StartRun | ms.StartStudy)
@@ -672,7 +674,11 @@ class Controller:
         return report
 
     async def _commit(self, batch: Batch) -> None:
-        """Write a batch's events, replies and notices to the store in one commit, if this process still leads."""
+        """Write a batch's events, replies and notices to the store in one commit, if this process still leads.
+
+        Raises `SchemaError` if a message is to blame, so that `_step` rejects only that message. Raises `GuardFailed`
+        if the batch has the result of an `exclusive=` node whose lease another lab has taken.
+        """
         puts, appends = self._encode(batch)
         if not appends and not puts:
             return

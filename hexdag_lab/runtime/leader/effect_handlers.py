@@ -75,17 +75,17 @@ class EffectHandlers:
 
         This returns at once. The work is queued, and is done in order for each run.
         """
-        self._surroundings.follow(run, state)  # `_submit` looks a queue's versions up in this state
+        self._surroundings.follow(run, state)  # remembers a queue's state, in which `_submit` finds its versions
         self._delete_replaced_polls(run, state)
         for effect in effects:
             self._start(run, effect, state)
-        if state.resting and events:  # the run has just come to rest, or has changed while it rests
+        if state.resting and events:  # it has come to rest, or changed while resting: free its data in the pool
             self.queues.add(run, partial(self._end, run, state))
         else:
             self._forget_stored_results(run, state, events)
 
     def _delete_replaced_polls(self, run: str, state: RunState) -> None:
-        """Delete the stored results of a queue's earlier polls of its source.
+        """Delete the stored copies of what a queue's source node has returned in earlier calls, its *polls*.
 
         Call this before the next poll is submitted. That poll may store the same bytes under the same name, and a later
         deletion would remove its result.
@@ -111,7 +111,8 @@ class EffectHandlers:
         """Let the pool drop from its memory the results that have just reached the store."""
         attempts = []
         for event in events:
-            # `state` is from the end of the step. By then, the node may be gone, or have a new attempt that is needed.
+            # `NodeKept` says that a result was stored. But `state` is from the end of the step, when the node may be
+            # gone or have a new attempt. So check that its current result is stored, or the pool would drop that one.
             if isinstance(event, NodeKept) and (record := state.nodes.get(event.node)) and _kept_elsewhere(record):
                 attempts.append((event.node, record.fence))
         if attempts:
@@ -219,13 +220,13 @@ class EffectHandlers:
 
     async def _submit(self, run: str, tasks: Iterable[Task]) -> None:
         """Hand tasks to the pool, with the surroundings of their run. If that fails, report the attempts as lost."""
-        open_tasks = list(tasks)  # those that have no report yet
+        open_tasks = list(tasks)  # the tasks to report as lost after an error
         try:
             await self._surroundings.update(run)
             # The project's folder may have moved since the code was stored. `site` tells workers where the lab is.
             placed_tasks = [self._surroundings.with_moved_code(task)._replace(site=self._site) for task in open_tasks]
             prepared_tasks = [await self._prepare_or_fail(run, task) for task in placed_tasks]
-            open_tasks = [task for task in prepared_tasks if task is not None]
+            open_tasks = [task for task in prepared_tasks if task is not None]  # None: already reported as failed
             # A queue's task runs with the surroundings that were stored with its version.
             await self._surroundings.pin(run, open_tasks, self._shipping.code)
             await self._pool.submit(open_tasks, self._shipping.code)

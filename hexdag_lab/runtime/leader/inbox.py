@@ -141,7 +141,8 @@ class Timers:
         for run in due_runs:
             state = states[run]
             now = self._run_time(run, state)
-            # Move past the deadlines that this tick handles, or one that decides nothing would be due again and again.
+            # Set the timer to the first deadline after `now`. If this tick leaves the run's state unchanged, the passed
+            # deadline would otherwise be due again and again.
             self._due_times[run] = state, state.next_due(now)
             ticks.append(InboxItem(run, ms.Tick(now)))
         return ticks

@@ -91,7 +91,8 @@ class _Reports:
         if isinstance(message, ENDS):
             self._final_reports.append(message)
         elif isinstance(message, PreviewMade):
-            with self._end_sent:  # a slow preview comes from another thread, and must not overtake the result
+            # A slow preview comes from another thread, and must not overtake the result.
+            with self._end_sent:  # this lock is held until `send_end`
                 self._put(message)
         else:
             self._put(message)
@@ -146,16 +147,16 @@ class InlinePool:
     def surround(self, run: str, surroundings: Surroundings) -> None:
         """Remember the process settings that a run expects, and warn of each that differs on this pool's threads."""
         self._surroundings[run] = surroundings
-        # `run` may also name one version of a queue. `_execute` applies such settings itself, so none will differ.
+        # `run` may be the key of a queue's version instead. `_execute` applies a version's settings, so none differ.
         if is_version_key(run):
             return
         is_from_this_process = (surroundings.host, surroundings.pid) == (socket.gethostname(), os.getpid())
         if not is_from_this_process:
             actual = here(of_main_thread=False)  # the settings that the pool's threads have
         elif surroundings.settings.get("sklearn"):
-            # The threads of one process share all settings except scikit-learn's, which they do not inherit.
+            # The pool's threads share this process's settings, except scikit-learn's, which are per thread.
             actual = replace(surroundings, settings={**surroundings.settings, "sklearn": {}})
-        else:
+        else:  # the same process, and no setting of scikit-learn, so nothing can differ
             return
         for notice in surroundings.differences(actual.described()):
             self._put(run, notice)
@@ -164,6 +165,7 @@ class InlinePool:
         """Queue each task for a thread, at once or when its upstream attempts have ended."""
         for task in tasks:
             # A shard is the part of a map that one worker runs. It `avoids` the workers that have another shard.
+            # This pool counts as a single worker, so none is left for such a shard.
             if task.is_shard and task.avoids:
                 self._put(task.run, Unbegun(time.time(), task.node, task.fence, "this pool has one worker"))
                 continue
@@ -291,7 +293,8 @@ class InlinePool:
         """On one of the pool's threads: wait for a slot, run the attempt in it, and free the slot."""
         task = attempt.task
         is_async = task.confined is None and is_async_code(attempt.code)  # such attempts may share a slot
-        # An attempt that gives up its slot still occupies this thread, so the pool then starts another thread.
+        # An attempt may let others run while it waits (`lend`, `leave_pool`). It still occupies this thread, so the
+        # pool then starts another thread for them.
         replace_thread = partial(self._nodes.replace, threading.current_thread())
         slot_claim = SlotClaim(
             function_of(task), is_async, task.run, self._slots, lend=replace_thread, leave_pool=replace_thread
@@ -305,7 +308,7 @@ class InlinePool:
             if task.is_in_run:  # and not in a trial or a study
                 self._put(task.run, SlotKept(time.time(), task.node, task.fence, why))
 
-        withdrawal = self._withdrawals[task.id] = Withdrawal(task, abandon)
+        withdrawal = self._withdrawals[task.id] = Withdrawal(task, abandon)  # the handle by which the lab can stop it
         try:
             self._slots.take(slot_claim, stops_waiting=lambda: not self._is_wanted(attempt), explain=report_long_wait)
             self._run_in_slot(attempt, self._services(slot_claim, withdrawal))
@@ -321,7 +324,7 @@ class InlinePool:
     def _run_in_slot(self, attempt: _InlineAttempt, services: WorkerServices) -> None:
         """Run an attempt that has its slot, report its end, and start the attempts that waited for it."""
         task = attempt.task
-        # The lab may have withdrawn the attempt, or put it on hold, while it waited for its slot.
+        # While the attempt waited for its slot, the lab may have withdrawn it, or `hold` may have claimed it first.
         if not self._is_wanted(attempt) or not self._claim(attempt):
             return
         reports = _Reports(lambda message: self._put(task.run, message))
@@ -336,7 +339,7 @@ class InlinePool:
             attempt.outcome = outcome
             dependents, attempt.dependents = attempt.dependents, []
         reports.send_end()  # only now, because the lab may ask for the value as soon as it hears of the end
-        if not outcome.ok and self._is_wanted(attempt):  # there is no result to hold
+        if not outcome.ok and self._is_wanted(attempt):  # no result to hold; drop the entry if it is still this one's
             self._held.pop(task.id, None)
         self._upstream_ended(dependents)
 

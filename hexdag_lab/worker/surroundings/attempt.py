@@ -69,7 +69,7 @@ def execute_watched(
                 return dry_job.DryJob(task, send, services).run(attempt)
             if is_walker:
                 return walker.walk(task, send, services)
-            # Only this path warns of draws and changed globals. A walker compares the addresses after each stage.
+            # Only an ordinary attempt warns of random draws and changed globals, through `send_after_warnings`.
             return execute(task, code, upstream, watch.send_after_warnings, services)
     finally:
         run_code.reset(token)
@@ -102,7 +102,8 @@ class _ProcessWatch:
         # attempt is not alone, other code may change them meanwhile, and the comparison would say nothing about it.
         if self._alone and task.in_notebook:
             self._variables.watch(loaded)
-        if self._wanted is not None:  # warn of settings that a worker only gets from another node's `setup=`
+        # Warn if this node may lack a setting of the user's program, because only another node's `setup=` makes it.
+        if self._wanted is not None:
             # A queue's task loads the code of several stages, so the warning names the stage's function.
             node = getattr(loaded.fn, "__name__", task.node) if task.stages else task.node
             for notice in _missing_setups(self._wanted, node, loaded, packed_code):
@@ -117,9 +118,11 @@ class _ProcessWatch:
             for name in self._variables.end():
                 send(change_notice(task.node, task.label, name))
         elif type(message) is Failed and self._slot_claim is not None and self._slot_claim.warning:
-            # This async node has blocked, and others went on beside it, which may be why it has failed.
+            # This async node blocked the event loop, and other nodes went on beside it. That may be why it has failed.
             send(RunNotice(f"{task.label} was blocked", self._slot_claim.warning))
-        self.addresses.compare()  # again, because the node may have imported further modules while it ran
+        # Warn of addresses, such as a database's URL, that differ on this worker. They were compared when the code was
+        # loaded, but the node may have imported further modules since.
+        self.addresses.compare()
         send(message)
 
     def end(self) -> None:
@@ -148,7 +151,7 @@ def _habits_of(fn: Callable[..., Any]) -> CodeHabits:
 def _references_of(fn: Callable[..., Any], *, search: bool) -> References:
     """Return the random generators and names that a function refers to. Without `search`, assume that it has none.
 
-    Each function keeps its `References`, even empty ones, because they also record which warnings the user has had.
+    The result is cached even if it is empty, because it also records which warnings the user has had.
     """
     key = id(fn), search
     if (cache_entry := _cached_references.get(key)) is not None:

@@ -136,7 +136,10 @@ class Attempts:
                 yield record.task, record.code
 
     def add(self, key: str, tasks: Sequence[Task], future: Any, places: Iterable[str] = ()) -> None:
-        """Record that these attempts were submitted as the one Dask task `key`, which only `places` may run."""
+        """Record that these attempts were submitted as the one Dask task `key`.
+
+        `places` has the ids of the only workers that may run that task. It is empty if any worker may.
+        """
         attempts = tuple(task.id for task in tasks)
         dask_task = self._tasks[key] = DaskTask(future, attempts, bundle=len(tasks) > 1, needed=len(tasks))
         allowed_workers = tuple(places)
@@ -148,8 +151,9 @@ class Attempts:
                     bundle.below.append(attempt)
             record = self.needed[attempt] = self._record(attempt)
             record.to(S.SUBMITTED)
-            record.dask, record.places, record.code = dask_task, allowed_workers, None
-            record.timed_code = task.code if task.shares else ""  # `shares`: it is allowed in a bundle
+            record.dask, record.places, record.code = dask_task, allowed_workers, None  # Dask has the code now
+            # A task that `shares` is allowed in a bundle, so the bundler wants to learn how long its code takes.
+            record.timed_code = task.code if task.shares else ""
             record.task = task if dask_task.bundle else None  # to submit it again, if its bundle gets stuck
         # A queue never ends, so the records of its polls and walkers would pile up.
         if all(task.is_poll or task.kind is AttemptKind.WALKER for task in tasks):
@@ -175,7 +179,7 @@ class Attempts:
                 continue
             dask_task = record.dask
             if dask_task is None:  # it was released before, or was never submitted
-                if record.state is S.WAITING:
+                if record.state is S.WAITING:  # it waits for a scheduler, and without a record is never submitted
                     del self._records[attempt]
                 continue
             del self.needed[attempt]
@@ -200,7 +204,7 @@ class Attempts:
         return removed
 
     def forget(self, live_runs: Container[str], live_workers: Container[str]) -> None:
-        """Forget the attempts of runs that have ended, except those that are needed, waiting or still running."""
+        """Forget the attempts of ended runs, unless they are needed, wait for a scheduler, or run on a live worker."""
 
         def is_kept(record: AttemptRecord) -> bool:
             run, _, _ = record.id
@@ -221,7 +225,11 @@ class Attempts:
     # -- reports
 
     def note_start(self, attempt: AttemptId, message: Started) -> Started:
-        """Record an attempt's start, and return the report. If Dask may have run it before, the report says why."""
+        """Record an attempt's start, and return the report. If Dask may have run it before, the report says why.
+
+        The record names the worker that runs the attempt now (`worker`), has started it last (`start_worker`), has made
+        its result (`result_worker`), or has died with it in its queue (`dead_worker`). Each is "" if there is none.
+        """
         record = self._record(attempt)
         record.to(S.REPEATING if record.result_worker else S.RUNNING)
         self._running[attempt] = record
@@ -244,7 +252,7 @@ class Attempts:
         return replace(message, repeat=record.repeats, why=why)
 
     def note_success(self, attempt: AttemptId, worker: str) -> str:
-        """Record an attempt's success. Return the reference of its code if its duration matters for bundles, or ""."""
+        """Record an attempt's success. Return its code's reference if the bundler should learn its duration, or ""."""
         record = self._record(attempt)
         record.to(S.SUCCEEDED)
         self._running.pop(attempt, None)

@@ -215,7 +215,7 @@ class DaskPool:
             return ""
         is_first_task, self._is_first_task = self._is_first_task, False
         large_input = self._holders.largest_input(task)
-        if large_input is None:
+        if large_input is None:  # no input is a reason to prefer a worker
             # `FIRST_WORKER` imports the user's libraries before the others, so it gets the pool's very first task.
             return self._table.address(FIRST_WORKER) if is_first_task else ""
         busy_workers = self._attempts.nodes_by_worker()  # only the workers that run a node are keys
@@ -236,17 +236,18 @@ class DaskPool:
                 self._put(task.run, Unbegun(time.time(), task.node, task.fence, "no other worker can run it"))
             return
         needed_memory = first_task.memory or self._versions.worker_memory(first_task.run)
-        if needed_memory and not allowed_workers:
+        if needed_memory and not allowed_workers:  # a restriction from `places` takes precedence over memory
             allowed_workers = self._table.with_memory(needed_memory)
         graph, groups = self._build_graph(tasks, code)
         if not graph:  # each task has lost an input
             return
-        order = {key: self._priorities.place(group[0]) for key, group in groups.items()}
+        order = {key: self._priorities.place(group[0]) for key, group in groups.items()}  # lowest starts first
         preferences: tuple[str, ...] = ()
         if preferred_worker:
             preferences = (preferred_worker,)
         elif len(groups) == len(tasks) and self._bundler.all_short(tasks):  # short tasks, and no bundle among them
             # Dask sends a task that has a preference to a worker at once, instead of queuing it in the scheduler.
+            # Preferring all hosts has that effect, and still leaves the choice of the worker to Dask.
             preferences = self._table.hosts
         futures = self._connection.get(graph, needed(first_task.requires), tuple(allowed_workers), order, preferences)
         for key, group in groups.items():
@@ -418,17 +419,19 @@ class DaskPool:
                 message = replace(message, is_remote=True)
             return self._attempts.note_start(attempt, message)
         if isinstance(message, Succeeded):
-            # If workers cannot reach the blob store, this process has written the result, after the worker's report.
-            # A study does not free a blob that is newer than its report, so the report gets the current time.
+            # If workers cannot reach the blob store, this process has stored the result, later than the report's time.
+            # A blob that is newer than its report counts as written again, and would not be freed when the study ends.
             if is_study(run) and not self.reaches_blobs:
                 message = replace(message, at=time.time())
             self._holders.note(message.result, message.worker)
             if code_reference := self._attempts.note_success(attempt, message.worker):
                 self._bundler.measured(code_reference, message.seconds, message.result.size)
             return message
-        had_result = self._attempts.note_end(attempt)
+        had_result = self._attempts.note_end(attempt)  # all other reports end the attempt without a result
         self._attempts.release([attempt])
-        if had_result and isinstance(message, Failed):  # Dask lost that result and tried again. Others may wait for it
+        # The attempt had succeeded, but Dask lost the result and failed to compute it again. That is a lost result to
+        # the controller, which already has the report of the success.
+        if had_result and isinstance(message, Failed):
             return Lost(message.at, message.node, message.fence, f"Dask ran it again, and it failed: {message.failure}")
         return message
 

@@ -159,7 +159,11 @@ class PoolSurroundings:
             self._names.pop(run, None)
 
     def name(self, task: Task) -> str:
-        """Return the name under which workers know a task's surroundings, or "". Makes the name on first use."""
+        """Return the name that a task carries in place of its surroundings, or "" if none were set for its run.
+
+        The name is made on first use. If the cluster is the lab's own and the surroundings are from this machine, it is
+        the name of a file from which workers read them. Otherwise it is random.
+        """
         key = key_for(task, self._wanted)  # the run, or the version of a queue that has surroundings of its own
         surroundings = self._wanted.get(key)
         if surroundings is None:
@@ -170,7 +174,7 @@ class PoolSurroundings:
             if earlier_folder is folder:  # a cluster that was restarted has another folder, without the file
                 return name
         if folder and surroundings.host == socket.gethostname():
-            name = save(surroundings, folder)  # the lab's own workers read this file
+            name = save(surroundings, folder)
         else:
             name = secrets.token_hex(4)  # a new name makes a worker report its own surroundings, for comparison
         self._names[key] = folder, name
