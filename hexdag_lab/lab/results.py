@@ -60,11 +60,14 @@ def results_of(connection: Connection, view: RunView, *, readable: bool = False)
     for name, record in sorted(state.nodes.items()):
         if record.state is not NodeState.SUCCEEDED:
             continue
-        if record.result is not None and is_listing(record.result):  # the source of a queue
-            with suppress(HexdagError):  # without a stored copy, `view.result` rebuilds the value from the cases
+        # For a queue's source node, try the stored copy of what it has returned last. If that cannot be read, go on:
+        # `view.result` rebuilds the value from the listed cases.
+        if record.result is not None and is_listing(record.result):
+            with suppress(HexdagError):
                 results[name] = _read_latest_poll(connection, view.id, name, record.fence, record.result)
                 continue
-        if readable and has_only_count(record.result):  # a listing that does not name its cases cannot be rebuilt
+        # If a poll's cases were too scattered to be listed, only their count is known, and nothing can be rebuilt.
+        if readable and has_only_count(record.result):
             continue
         if (read_later := _lazy_reader(connection, view, name, record)) is not None:
             results[name] = connection.unread.promise(read_later, view.id, state.version)
@@ -93,9 +96,10 @@ def _wrap_if_needed(results: dict[str, Any], view: RunView) -> dict[str, Any]:
 def _lazy_reader(connection: Connection, view: RunView, name: str, record: NodeRecord) -> Callable[[], Any] | None:
     """Return a function that loads a node's large result when it is used; None if the result is to be loaded now."""
     result = record.result
+    # Loading can wait only if the result is stored, or soon will be. Otherwise, it is gone once a change replaces it.
     if result is not None and result.size >= LAZY and _stays_readable(connection, view.state, name, result):
         return partial(read_result, connection, view.id, name, record.fence, result)
-    if is_listing(result) and len(view.cases) > MAX_EAGER:  # the cases may be in many archived pages
+    if is_listing(result) and len(view.cases) > MAX_EAGER:  # rebuilding it may read many pages of archived cases
         return partial(view.result, name)
     return None
 
@@ -141,6 +145,7 @@ def results_or_raise(connection: Connection, view: RunView) -> dict[str, Any]:
     If the run has not succeeded, raise `RunFailed`, with the results that can be read.
     """
     _warn_of_loose_ends(view)
+    # A run whose nodes all have results may still be active, because a proposal waits for its vote.
     has_succeeded = view.status is RunStatus.SUCCEEDED or has_all_results(view.state)
     if not has_succeeded:
         partial_results = results_of(connection, view, readable=True)

@@ -622,14 +622,14 @@ class Run:
             raise ValueError(f'apply_from must be "now", "wave" or "after:NODE", not {apply_from!r}')
         if isinstance(priority, bool) or not isinstance(priority, int):
             raise TypeError(f"priority must be a whole number, not {priority!r}")
-        # The graph that `lab.start` got, if its code was edited before the start. A change may be based on it too.
+        # If a function was edited just before `lab.start(dag)`, `dag` is no version of the run. Accept it as a base.
         start_dag = self._connection.given.get(self.id)
         changeset = source_change.changeset_of(self.state, change, start_dag)
         if changeset.empty:
             raise DagError("this change has no effect")
         shipped_change = self._connection.shipping.changeset(changeset)  # stores its code, for the workers
         if name_of(by or self._connection.owner) == self.state.owner:
-            # Code that an agent proposes as text later may use the owner's functions, imports and constants.
+            # Share the owner's functions, imports and constants, which code that agents later send as text may use.
             new_specs = [node_change.new for node_change in changeset.nodes.values() if node_change.new]
             self._connection.names.share(self.id, namespaces_of(new_specs))
         return self.proposed(

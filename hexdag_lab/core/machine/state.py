@@ -308,12 +308,12 @@ class RunState(NamedTuple):
         # `noted` has the nodes that get a new note; `notes` also has those whose note is taken back.
         sends_note = proposal.changeset.notes and proposal.changeset.noted
         voters = proposal.electorate  # None until the vote opens
-        # The node's own agent has no vote on a note, so drop the parts of the policy that cannot be met without it.
+        # The agent that is to read a note has no vote on it, so drop the parts of the policy that need that agent.
         if sends_note and voters is not None:
             return without_agents(self.policy, voters)
         if self.earlier_rules:  # a queue's policies or catalog were replaced, perhaps after this vote had opened
             return self._policy_after_new_rules(proposal)
-        is_tool_call = proposal.call is not None
+        is_tool_call = proposal.call is not None  # calls have a policy of their own, which `vote_on` looks up
         return self.tools.vote_on(proposal) if is_tool_call else self.policy
 
     def _policy_after_new_rules(self, proposal: Proposal) -> Policy:
@@ -400,7 +400,8 @@ class RunState(NamedTuple):
         """Return the earliest time at which something is due, such as a retry or a deadline; None if nothing is.
 
         A vote may have several deadlines, as under `Deadline(60) & Deadline(600)`. If the first one decides nothing, no
-        event records that it has passed. So the leader passes `now` after a tick, and then gets the second one.
+        event records that it is over, so it would be due again and again. `now` says up to which time the leader has
+        handled the deadlines, and such a deadline is then skipped.
         """
         if self.resting:
             return None

@@ -43,7 +43,11 @@ class Step:
         sign: Sign = unsigned,
         takes_params: TakesParams = without_catalog,
     ) -> None:
-        """Begin a step for a message of the time `at`. No event of the step gets a time before `earliest`."""
+        """Begin the step that handles a message with the timestamp `at`.
+
+        No event gets a time before `earliest`, which keeps the run's time going after the clock was set back. `sign`
+        and `takes_params` stand in for the lab's key and its catalog, which the pure core does not have.
+        """
         self.state = state
         #: the time of the step's events. The times in a journal never go back, even if a message's clock does
         self.at = max(at, state.at, earliest)

@@ -150,7 +150,7 @@ class Estimate:
     def objection(self, now: Estimate) -> str:
         """Explain why an approval of this estimate does not cover a later one.
 
-        The new P50 is compared with the old P90, so that small changes do not cause another vote.
+        The new P50 may be up to `ENVELOPE` times the old P90, so that small changes do not cause another vote.
 
         Args:
             now: The later estimate.
@@ -639,19 +639,20 @@ def vote_on_larger_effect(proposal: Proposal, change: Changeset, effect: Effect)
     """
     voted_effect = proposal.effect
     assert voted_effect is not None
-    effect_without_figures = replace(effect, lost=0.0, estimate=None)  # with no loss and no cost, it exceeds nothing
-    # A study's proposal (it has `evidence`) has no deadline, and the run goes on meanwhile. So larger figures are no
-    # reason for a new vote, as long as the voters were shown what now happens to each node, such as "restart".
+    # Given this effect, `objection` finds no lost work and no cost, and so checks only that the change is the same.
+    effect_without_costs = replace(effect, lost=0.0, estimate=None)
+    # A study's proposal (it has `evidence`) has no deadline, and the run goes on meanwhile. So higher costs are no
+    # reason for a new vote, as long as each affected node has the fate that the voters saw, such as "restart".
     if proposal.evidence is not None and effect.verbs().items() <= voted_effect.verbs().items():
-        effect = effect_without_figures
+        effect = effect_without_costs
 
     approvals = [ballot for ballot in proposal.ballots if ballot.choice is Choice.APPROVE and ballot.present]
     has_own_limits = any(ballot.most_lost is not None or ballot.most_cost is not None for ballot in approvals)
     if not has_own_limits:
         why = objection((proposal.changeset, voted_effect), (change, effect))
         return NewVote(why) if why else None
-    # Everybody votes again if the change itself differs. Only the figures are compared voter by voter.
-    if why := objection((proposal.changeset, voted_effect), (change, effect_without_figures)):
+    # Everybody votes again if the change itself differs. Lost work and cost are then compared voter by voter.
+    if why := objection((proposal.changeset, voted_effect), (change, effect_without_costs)):
         return NewVote(why)
     return _vote_beyond_own_limits(approvals, voted_effect, effect)
 

@@ -194,14 +194,16 @@ class _Planner:
                 self._restart(name)
 
     def plan_results(self) -> None:
-        """Plan the nodes whose result the change sets or discards, and the nodes directly below them."""
+        """Plan the nodes whose result the change sets or discards, and the nodes directly below them.
+
+        To discard a result asks for a rerun. That is refused if the node has not ended, or is blocked.
+        """
         for name, new_result in self.changeset.results.items():
             record = self.record_of(name)
             if new_result is not None:  # the change sets the result, so a running attempt is of no use
                 if _at_work(record):
                     self.cancel.add(name)
-            # None asks for a rerun, which only a node that has ended can have. A blocked node has never run.
-            elif _is_settled(record) and not is_blocked(record):
+            elif _is_settled(record) and not is_blocked(record):  # a blocked node has never run
                 self.rerun.add(name)
             else:
                 self.refusals.append(_not_settled(name, record))
@@ -282,11 +284,11 @@ class _Planner:
         return names
 
     def finish(self, implied_reruns: tuple[str, ...]) -> Plan:
-        """Return the plan, with the attempts that are lost, and with a refusal for each input that cannot change."""
+        """Return the finished plan. This step lists the lost attempts, and refuses to rewire nodes that have begun."""
         # A node may get other inputs if it starts afresh, or if the change sets or discards its result.
         rewirable_nodes = self.reopened | self.start | self.changeset.results.keys()
         refusals = self.refusals + _edge_refusals(self.changeset, self.new, self.record_of, rewirable_nodes)
-        losses = []  # each attempt whose work is lost, as (node, number of its submission)
+        losses = []  # each attempt whose work is lost, as (node, fence); the fence numbers a node's submissions
         for name in self.restart | self.cancel | self.rerun:
             record = self.record_of(name)
             if record and _has_started(record) and not _failed(record):  # a failed node has no work to lose

@@ -299,10 +299,11 @@ class Connection:
     def command(self, run: str, message: Message) -> Any:
         """Send a command to the run's leader, and return the leader's answer.
 
-        If the run has no leader, this process decides a queue's command itself, or starts a leader. If it can do
-        neither, a vote or an answer is saved for the next leader, and returns `BallotSaved`.
+        If the run has no leader, this process starts one if it can. If it cannot, it saves a vote or an answer for the
+        next leader, and returns `BallotSaved`. A queue is different, because a new leader would start its cases. So
+        this process may handle a queue's command, such as a pause, in the leader's place.
 
-        Raises `Refused` if the command is rejected, and `StoreAway` if this region is known to be cut off.
+        Raises `Refused` if the command is rejected, and `StoreAway` if the store is known to be unreachable from here.
         """
         self._check_sendable(message)
         # `_succession` has the runs that this notebook keeps going. If the leader of such a run has just left, `check`
@@ -314,7 +315,8 @@ class Connection:
             own_answer = self._decide_if_leaderless(run, message)
             if own_answer is not None:  # the queue had no leader, so this process has decided
                 return own_answer
-        # A command that can be decided here needs no new leader: `_sign_and_send` decides it if the leader is gone.
+        # The queue's leader may leave just now. No new one is needed for a command that this process can decide,
+        # because `_sign_and_send` then decides it.
         if not self._can_decide_here(run, message) and not self.has_leader(run):
             can_start_leader = self._entrance.launch is not None
             if not can_start_leader:
@@ -346,8 +348,10 @@ class Connection:
             if not isinstance(message, DECISIONS):
                 raise
             state = self._catch_up(run)
-            signed_message = self._entrance.keys.signed(state, message)  # only for the check; it is not sent again
-            refuse_unled(state, run, signed_message)  # raises what a leader would, say if the vote is over by now
+            # Try the command on the latest state, and raise the refusal that a leader would give, as for a vote that
+            # is over. This check needs a signature, like the real command, but nothing is sent again.
+            signed_message = self._entrance.keys.signed(state, message)
+            refuse_unled(state, run, signed_message)
             return BallotSaved(run)
         if not self.leads:  # the answer may come before its events, and the caller must see what the command has done
             self._catch_up(run)

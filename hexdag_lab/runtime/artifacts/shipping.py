@@ -103,8 +103,9 @@ class Shipping:
     def _ship_all(self, specs: Iterable[NodeSpec]) -> list[NodeSpec]:
         """Store the code of some specs, and return the shipped specs. Equal code is packed only once.
 
-        `_ship` caches most code across calls. It cannot cache code that may change while its digest stays, such as code
-        that uses an API key. Such code is reused within this call only: a sweep of 100 nodes packs its client once.
+        `_ship` caches most code across calls, by its digest. But some digests leave something out, such as the API key
+        of a model client, and the cache would miss a change to that. Such code is reused within this call only, so that
+        a sweep of 100 nodes still packs it once.
         """
         checked_blobs = set[str]()
         first_by_key: dict[Content, NodeSpec] = {}
@@ -133,7 +134,7 @@ class Shipping:
         `checked_blobs` has the blobs that were already verified for this change, so that none is verified twice.
         """
         if spec.fn is None:  # this process has no live function, as for a spec from a journal
-            if not spec.blob:  # nor is any code stored, so `pack` raises the error that says how to get the function
+            if not spec.blob:  # no stored code either, so `pack` always raises here, and its error names the fix
                 return spec.shipped(self._put(pack(spec)))
             self._renew_code(spec.blob, checked_blobs)  # if the blob is already lost, the node will fail and say so
             # `set_params` may have given the node an object, whose class a worker needs in order to rebuild it.
@@ -305,8 +306,9 @@ class Shipping:
                 edits_by_blob[spec.blob] = edits_since(spec)
             code_edits = edits_by_blob[spec.blob]  # the names of the edited functions and constants
             class_edits = edited_classes(spec)  # the names of the edited classes of its parameters
-            # New parameters may need globals or classes that the stored code lacks. If nothing was edited, the caller
-            # can safely pack the code again.
+            # New parameters may need globals or classes that the stored code lacks. If nothing was edited, leave the
+            # spec out, so that the caller packs its code again. After an edit, that would bring the edit along, so
+            # the stored code is kept, and a missing global is an error.
             if not code_edits and not class_edits and needs_packing(spec):
                 continue
             if code_edits:

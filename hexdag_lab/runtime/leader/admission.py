@@ -45,7 +45,7 @@ def admit(
     comes from this process, and any other signature is verified.
     """
     message = _check_fields(message)
-    _load_policy_classes(message, shipping)
+    _load_policy_classes(message, shipping)  # the core needs a user's own `Policy` classes to count votes
     match message:
         # A study's results stay unsealed, because nobody has approved the code that has made them.
         case ms.Succeeded() | ms.ResultKept() if state.study is None:
@@ -56,10 +56,12 @@ def admit(
             return replace(message, failure=replace(message.failure, trace=with_sources(message.failure.trace)))
         case ms.Suspended() | ms.Checkpointed() if message.saved is not None:  # it has a checkpoint's state
             return replace(message, saved=shipping.seal(message.saved))
-        # It may have results of tool calls, or of a map's items.
+        # A report may carry values too: the results of tool calls, or of a map's items.
         case ms.CallsReported() if message.report.steps.ends or message.report.of_map is not None:
             return replace(message, report=_sealed_report(message.report, shipping))
-        case ms.Propose() if item.reply is None and not item.command:  # from one of the lab's own workers
+        # A command of this process has a `reply`, and one of another process has a `command` id. A proposal with
+        # neither comes from one of the lab's own workers, so its code is sealed.
+        case ms.Propose() if item.reply is None and not item.command:
             sealed_change = shipping.sign(message.changeset)
             return _sign_or_verify(replace(message, changeset=sealed_change), state, item, keys)
         case _ if isinstance(message, Signable):
@@ -74,7 +76,7 @@ def _check_fields(message: ms.Message) -> ms.Message:
         raise SchemaError(f"{type(message).__name__}.at must be a time in unix seconds, not {message.at}")
     # A proposal to move a node to another worker has the details in `steers`, which need a check of their own.
     if isinstance(message, ms.Propose) and isinstance(move := message.steers, Move):
-        # It may wait forever for the node's next checkpoint. `checked` refuses infinity, so check a copy without that.
+        # `grace=inf` is valid: the move waits for the node's next checkpoint. `checked` refuses inf, so check a copy.
         if move.grace == inf:
             move = replace(move, grace=0.0)
         checked(move)

@@ -72,8 +72,8 @@ def effect_now(state: RunState, rebased: Changeset, change_plan: Plan, proposal:
     estimate = voted_effect.estimate
     if estimate is not None and (replanned_effect != voted_effect or has_new_measurements):
         added_specs, _ = added_and_spared_specs(state, rebased, change_plan)
-        # A node that has begun during the vote now restarts, and so seems to be added work. But `lost` already counts
-        # it, so only the nodes that the voters saw are estimated.
+        # Estimate only the nodes that the voted effect lists (the keys of `verbs`). Another node may have begun during
+        # the vote, and now has to restart. That looks like added work, but `lost` already counts it.
         shown_nodes = voted_effect.verbs().keys()
         shown_specs = [spec for spec in added_specs if spec.name in shown_nodes]
         estimate = _reestimate(state, rebased, shown_specs, proposal.id, estimate)
@@ -102,9 +102,9 @@ def discards_unforeseen_work(state: RunState, proposal: Proposal, losses: Iterab
     work too. `losses` has the attempts that are lost now, as (node, attempt number).
     """
     assert proposal.effect is not None
-    # The voters saw the effect on the version on which the proposal was last checked.
+    # The voters saw the effect on the version on which the proposal was last checked. Versions count from 1.
     shown_version = state.versions[(proposal.checked or proposal.base) - 1]
-    if shown_version.number == state.version:
+    if shown_version.number == state.version:  # no other change has been applied since
         return False
     # They could foresee a loss in the nodes that the change or its effect names, and in all nodes below those.
     shown_nodes = {*proposal.changeset.touches, *proposal.effect.verbs()}
@@ -140,10 +140,12 @@ def _added_cost(state: RunState, rebased: Changeset, change_plan: Plan) -> Fract
     """Return the cost of one attempt of each node that the change adds, or makes run again."""
     assert rebased.target is not None
     entries = rebased.target.entries
-    possible_reruns = may_run_again(state, rebased)  # a node at work runs again if a person's note reaches it too late
+    # The change may send a note to a running node. If the node misses the note, it runs again, as do those below it.
+    possible_reruns = may_run_again(state, rebased)
     extra_nodes = {*change_plan.rerun, *change_plan.restart, *rebased.added, *possible_reruns}
     costs = {name: expected_cost(state, entries[name].spec) for name in extra_nodes if name in entries}
-    # A rerun of a map with `items=[3, 7]` pays only for those two items, and for the items that have never started.
+    # A rerun of a map with `items=[3, 7]` pays only for those two items, and for the items that have never started,
+    # provided that the results of the other items are still valid.
     for name, rerun in rebased.detailed_reruns.items():
         if rerun.items and name in costs and _keeps_other_items(state, rebased, name):
             item_count = len(rerun.items) + state.nodes[name].items.unstarted

@@ -14,15 +14,16 @@ MAX_LATE_INPUTS = 3  #: by one agent to one node, since a person's message. A wa
 
 
 def with_rerun_risks(state: RunState, proposal: Proposal, effect: Effect, electorate: Electorate) -> Electorate:
-    """Return the electorate with two lists of nodes that an agent may not make run again without a person's vote.
+    """Return the facts of a vote (`electorate`), with the nodes that an agent may only rerun if a person approves.
 
-    `repeated` has the nodes that have side effects or were set by hand. `often_rerun` has the nodes that this agent
-    has already made run again `MAX_LATE_INPUTS` times.
+    When an agent adds an edge into a finished node, that node runs again, and so do the nodes below it. `repeated`
+    lists those of them that have side effects, or whose result was set by hand. `often_rerun` lists the targets of such
+    edges that this agent has already made run again `MAX_LATE_INPUTS` times.
     """
     proposer = state.seats.get(proposal.by)
     is_person = proposer is not None and proposer.human
-    # Only implied reruns count, as when a finished node gets a further input. `effect.reopened` has those nodes.
-    # A rerun that the change asks for is left to the policy, and to `_nodes_needing_person`.
+    # `effect.reopened` has the nodes that run again although the change does not ask for it. Only those reruns count
+    # here. One that the change asks for is left to the policy, and to `electorate._nodes_needing_person`.
     if is_person or not effect.reopened:
         return replace(electorate, repeated=(), often_rerun=())
     rerun_nodes = sorted({*effect.rerun, *effect.restart})  # these include the nodes below the reopened ones

@@ -50,7 +50,8 @@ def with_present_code(state: RunState, proposal: Proposal) -> Changeset | Confli
     Otherwise, applying the proposal would bring old code back. Returns the same object if nothing was missed, and a
     `Conflict` if the new code does not fit.
     """
-    change = _without_renewed_operations(state, proposal.changeset)  # an equal reload may have updated the catalog
+    # Drop the change's update of the catalog if another reload has made the same update meanwhile.
+    change = _without_renewed_operations(state, proposal.changeset)
     # A revert, a study's finding (`evidence`) and a notebook's cell (`follows`) ask for exactly this code, even if old.
     if change.intent.is_revert or proposal.evidence is not None or proposal.follows:
         return change
@@ -68,8 +69,8 @@ def with_present_code(state: RunState, proposal: Proposal) -> Changeset | Confli
     updated_change = _with_nodes(change, updated_nodes)
     if not is_reload:
         return updated_change
-    # The updated reload gets a new vote, and the present version becomes its base. A node of the base that a reload
-    # leaves out counts as left out on purpose. So take in now the nodes that were added with the old code meanwhile.
+    # Extend the reload to the nodes that others have added with the old code. This is the last chance: the updated
+    # reload gets a new vote, based on the present version, and those nodes would then seem left out on purpose.
     return with_late_nodes(state, updated_change, proposal)
 
 

@@ -70,14 +70,14 @@ def reruns_due_to_edits(state: RunState, change: Changeset) -> tuple[str, ...]:
     """Return the nodes that a change asks to run again, and that are at or below a node which the same change edits.
 
     When a user edits a notebook's cell and runs it, one change has both the new code and the request to run. Such nodes
-    keep their recorded answers, unlike a node that is asked to run again as it is, with `run.rerun`.
+    keep the answers that models and people have given them. A node that `run.rerun` runs again unchanged does not.
     """
     # In `change.results`, None asks a node to run again, and any other entry sets the node's result.
     rerun_nodes = {name for name, outcome in change.results.items() if outcome is None}
     if not rerun_nodes:
         return ()
     dag = state.dag.apply(change)
-    redefined_nodes = {name for name, node in change.nodes.items() if node.old != node.after}
+    redefined_nodes = {name for name, node in change.nodes.items() if node.old != node.after}  # compares digests
     rewired_nodes = {down for _, down in change.edges}
     readers_of_new_inputs = readers(dag, state.inputs, change)
     nodes_with_set_results = change.results.keys() - rerun_nodes

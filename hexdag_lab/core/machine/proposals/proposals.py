@@ -88,12 +88,13 @@ def propose(step: Step, message: ms.Propose) -> None:
     state = step.state
     if (refusal := _refusal_of_sender(state, message, step.at)) is not None:
         return step.reply(refusal)
-    if message.id in state.proposals:
+    if message.id in state.proposals:  # the command is sent again after a lost reply, or the id is taken
         return step.reply(_reply_to_known_id(message, state.proposals[message.id]))
+    # A run that rests still takes other proposals, such as a change of its graph. A finished run takes none.
     needs_active_run = isinstance(message.steers, Move | End | NewRules)
     if state.finished or (needs_active_run and state.resting):
         return step.reply(at_rest(state))  # a refusal that says how to continue the run
-    base_version = state.version_of(message.changeset.base)  # any version of this run will do
+    base_version = state.version_of(message.changeset.base)  # an older version is fine; the change is rebased later
     if base_version is None:
         return step.reply(_STALE)
     if (refusal := _refusal_of_content(state, message)) is not None:
@@ -110,7 +111,7 @@ def propose(step: Step, message: ms.Propose) -> None:
 
 def _refusal_of_sender(state: RunState, message: ms.Propose, at: float) -> Refused | None:
     """Return a refusal if the sender may not make this kind of proposal, or has not signed it properly."""
-    # Only an orchestrator may propose to end the run. Strangers are told that too, since joining would not be enough.
+    # Only an orchestrator may propose to end the run. Check that first, or a stranger would be told to join, in vain.
     if isinstance(message.steers, End) and (refusal := refusal_to_steer(state, message.by)) is not None:
         return refusal
     # Otherwise, each member who is not an observer may propose, even a move or new rules.
@@ -150,16 +151,16 @@ def _new_proposal(state: RunState, message: ms.Propose, base: int, at: float) ->
         checked=state.version,
         proof=message.proof,
         steers=message.steers,
-        idle_at=state.version if _is_idle(state) else 0,
+        idle_at=state.version if _is_idle(state) else 0,  # tells later whether the proposal wakes the run
         notebook=message.notebook,
         node=message.node,
         fix=message.fix,
         portable=message.portable,
-        in_dollars=message.raises is not None and counts_dollars(state),
-        shown_cases=cases_shown_to(state, message.by),
+        in_dollars=message.raises is not None and counts_dollars(state),  # a budget may be in the user's own units
+        shown_cases=cases_shown_to(state, message.by),  # cases that an agent has seen are no fair test of it
         back_to=message.back_to,
         title=message.title,
-        # The revision of a person's edit is an edit of the same original.
+        # `edits` names the proposal of which this one is a person's corrected copy. A revision keeps that link.
         edits=state.proposals[message.in_reply_to].edits if message.in_reply_to else message.edits,
     )
 
@@ -177,8 +178,11 @@ def _update_what_it_answers(step: Step, message: ms.Propose, turn: AgentTurn | N
 
 
 def _agent_wakes_run(state: RunState, message: ms.Propose, proposal: Proposal, turn: AgentTurn | None) -> bool:
-    """Return whether an agent's proposal would wake the run. It then needs a person, or a run might never end."""
-    if turn is not None:  # the agent was asked for this proposal
+    """Return whether a proposal is an agent's, and would give new work to a run that had none left.
+
+    A person has to approve such a proposal, because agents could otherwise keep a run going for ever.
+    """
+    if turn is not None:  # the agent was asked for this proposal, so the answer depends on why it was asked
         return _wakes_in_turn(state, turn)
     if state.seats[message.by].human:
         return False
@@ -209,13 +213,14 @@ def _with_intent(state: RunState, proposal: Proposal, seat: Seat, turn: AgentTur
     """Return a new proposal's change with the flags of its `intent` set. They depend on who proposes it, and why."""
     change = proposal.changeset
     revised_proposal = state.proposals.get(proposal.in_reply_to)
-    # An agent's new edge into a finished node makes that node run again. A person has to say `finished="rerun"`.
+    # An agent's new edge into a finished node reruns that node. A person's edge does so only with `finished="rerun"`.
     if change.edges and not seat.human:
         change = change.with_intent(reruns_targets=True)
     # If a new edge was rejected because its target had started during the vote, the revision may interrupt the target.
     if came_too_late(revised_proposal):
         change = change.with_intent(interrupts_targets=True)
-    # A node that a model adds (`generated`) is merged with an equal node of the graph, unless a person asked for it.
+    # A node that a model adds (`generated`) is usually merged with an equal node of the graph, and so does not run.
+    # `is_requested` makes it run all the same, because a person has asked for this work.
     answers_person = turn is not None and turn.occasion == "message"
     revises_request = revised_proposal is not None and revised_proposal.changeset.intent.is_requested
     if change.intent.generated and (answers_person or revises_request):
@@ -284,7 +289,7 @@ def _is_idle(state: RunState) -> bool:
         return False
     if _was_woken_for_trial_or_turn(state):
         return True
-    # Open proposals are no work. But agents that are still reacting to the last nodes may yet add some.
+    # Open proposals do not count as work. But the run is only idle once the agents have reacted to the last nodes.
     if state.open and _have_agents_seen_all_events(state):
         return True
     # Once a proposal has found the run idle, the run stays idle until its next version.
@@ -436,7 +441,8 @@ def _last_proposal(state: RunState) -> Proposal | None:
 def _proposal_undone_by_agent(state: RunState, message: ms.Propose) -> Proposal | None:
     """Return another member's change that an agent now proposes to undo, wholly or in part; None if there is none.
 
-    Only the latest applied change of the same nodes counts.
+    Only the latest applied change of the same nodes counts. The undoing continues that change's chain of proposals,
+    whose length is capped, so that two agents cannot undo each other's work for ever.
     """
     if state.seats[message.by].human:
         return None
@@ -532,7 +538,7 @@ def _fit_to_latest(step: Step, proposal: Proposal, turn: AgentTurn | None) -> Pr
     # two steps returns the very same object if it has nothing to do.
     renamed_change = renamed(sent_change, free_names(step.state, proposal, turn))
     merged_change = with_merged_params(step.state, replace(proposal, changeset=renamed_change), step.takes_params)
-    if merged_change is not renamed_change:  # it now builds on the latest version
+    if merged_change is not renamed_change:  # the merged edits start from the nodes of the latest version
         return replace(proposal, changeset=merged_change, sent=sent_change, base=step.state.version)
     if renamed_change is not sent_change:
         return replace(proposal, changeset=renamed_change, sent=sent_change)
@@ -807,11 +813,12 @@ def _record_absence(step: Step, message: ms.VoterAbsent) -> None:
 def settle(step: Step, id_: str, at: float | None = None) -> None:
     """Ask the policy whether an open proposal is decided, and if so, apply, expire or reject the proposal.
 
-    The policy is asked as of the time `at`, which defaults to now. Suppose that two ballots were cast in time, but
-    arrive after the deadline. The first is counted as of its own time, or the vote would expire before the second.
+    The policy is asked as of the time `at`, which defaults to now. After a ballot, `at` is the time when it was cast.
+    That matters if two ballots were cast in time, but arrive after the deadline: if the policy were asked as of now,
+    the vote would expire after the first ballot, and the second would never count.
     """
     at = step.at if at is None else min(at, step.at)
-    # Refer the call of a tool, or a queue's change, to a person if agents may no longer decide it alone.
+    # A tool's call or a queue's change may need a person's vote by now, say because an agent has lost its trust.
     refer_call(step, step.state.proposals[id_])
     refer_change(step, step.state.proposals[id_])
     proposal = step.state.proposals[id_]

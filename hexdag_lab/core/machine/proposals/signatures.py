@@ -90,6 +90,7 @@ def claims(state: RunState, message: Signable) -> Claims:
 
 
 def _proposal_fields(message: ms.Propose) -> Claims:
+    """Return what a proposer signs. Empty optional fields are left out, so that older signatures still verify."""
     fields: dict[str, str | int] = {
         "proposal": message.id,
         "reason": message.reason,

@@ -164,8 +164,9 @@ def opinion_of(policy: Policy, ballots: Ballots, electorate: Electorate, now: fl
     if _can_wait(electorate):
         now = electorate.opened_at
 
-    # If the lab or an agent asks for more budget (`needs_yes`) and no rule applies, people decide. Otherwise, the
-    # request would pass unopposed. The policy is asked as of the opening, so that a passed deadline is no such rule.
+    # If the lab or an agent asks for more budget (`needs_yes`) and no rule has an opinion, people decide. Otherwise,
+    # the request would pass unopposed. A `Deadline` must not count as a rule with an opinion, so the policy is asked
+    # as of the time when the vote opened.
     if electorate.needs_yes and policy.evaluate(ballots, electorate, electorate.opened_at).verdict is Verdict.NONE:
         return _opinion_of_people(policy, ballots, electorate, now)
     # A vote on more money falls to the owner if no agent can answer, since agents pay for their votes from the budget.
@@ -173,7 +174,7 @@ def opinion_of(policy: Policy, ballots: Ballots, electorate: Electorate, now: fl
         return _opinion_on_money(policy, ballots, electorate, now)
 
     opinion = policy.evaluate(ballots, electorate, now)
-    if opinion.verdict is Verdict.NO:
+    if opinion.verdict is Verdict.NO:  # a no is not always final for a queue's change or a study's proposal
         return _reconsider_no(opinion, policy, ballots, electorate, now)
     return opinion
 
