@@ -161,8 +161,8 @@ class PoolSurroundings:
     def name(self, task: Task) -> str:
         """Return the name that a task carries in place of its surroundings, or "" if none were set for its run.
 
-        The name is made on first use. If the cluster is the lab's own and the surroundings are from this machine, it is
-        the name of a file from which workers read them. Otherwise it is random.
+        The name is made on first use. If the lab's own cluster runs one attempt per worker, and the surroundings are
+        from this machine, it is the name of a file from which the workers read them. Otherwise it is random.
         """
         key = key_for(task, self._wanted)  # the run, or the version of a queue that has surroundings of its own
         surroundings = self._wanted.get(key)
