@@ -44,6 +44,8 @@ def define(space: Workspace, history: NodeHistory, file: str) -> None:
         _check_free(space, file, variable)
         insert_node(space, history, file, decorated(own, [space.spelled("node", file) + options]).text)
         return
+    if variable in global_names(function.name or function.text):  # as in `mean = NodeSpec("mean", mean)`
+        variable += "_node"
     _check_free(space, file, variable)
     if is_there and node_decorator(found[-1].node):
         insert_node(space, history, file, f"{variable} = {function.name}.as_node({quoted(name)})")
