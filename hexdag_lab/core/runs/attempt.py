@@ -76,7 +76,7 @@ class Task(NamedTuple):
     # -- Every kind: where and when the pool runs it
     priority: int = 0
     label: str = ""  # the function's name, by which Dask learns durations
-    worker: str = ""  # the preferred worker; empty: any
+    worker: str = ""  # the worker that has to run it, unless that one is gone; empty: any
     leaves: str = ""  # the worker to avoid, if there is another one that can run it
     avoids: frozenset[str] = frozenset()  # the workers that have a shard of its map, or cannot run one
     memory: int = 0  # the bytes that its worker should be allowed; it runs on a smaller one only if there is no other

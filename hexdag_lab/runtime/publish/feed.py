@@ -35,7 +35,7 @@ class Pin:
 
 
 class Feed:
-    """Published states of one run. `former`: the feed that it replaces, whose pins hold it from now on."""
+    """The published states of one run. If this feed replaces `former`, the pins on `former` keep it in memory."""
 
     def __init__(self, state: RunState | None = None, former: Feed | None = None) -> None:
         self.state = state or RunState()
@@ -220,7 +220,7 @@ class Feed:
         with self._lock:
             if condition(self.state):
                 future.set_result(self.state)
-            elif self.ended and self.broken is not None:
+            elif self.ended and self.broken is not None:  # no state will come, and `broken` says why
                 future.set_exception(self.broken)
             else:
                 self._waiting.append((condition, future))

@@ -37,7 +37,7 @@ from hexdag_lab.core.runs.run import SETTLED, NodeState, RunStatus
 from hexdag_lab.core.votes.agent import LAB
 from hexdag_lab.core.votes.ballot import Choice
 from hexdag_lab.core.votes.policies.people import opinion_of
-from hexdag_lab.core.votes.policy import Electorate, Policy, Verdict
+from hexdag_lab.core.votes.policy import Electorate, Verdict
 
 from .checks import CHECKS, examine
 from .conflicts import cause_of, conflict_over_subgraph_name, next_step, rival_of
@@ -285,20 +285,20 @@ def _why_ballots_fall_short(step: Step, proposal: Proposal, rebased: Changeset, 
     state, electorate = step.state, proposal.electorate
     assert electorate is not None
 
-    def passes(policy: Policy, new_facts: Electorate) -> bool:
-        opinion = opinion_of(policy, proposal.cast(), new_facts, step.at)
+    def passes(new_facts: Electorate) -> bool:
+        opinion = opinion_of(state.policy_for(proposal), proposal.cast(), new_facts, step.at)
         return opinion.verdict in (Verdict.YES, Verdict.NONE)  # NONE: no rule applies, so none objects
 
     # The cost may have risen, and a policy such as `HumanApproval(above=10)` depends on the cost.
-    if effect.cost > electorate.cost and not passes(state.policy_for(proposal), replace(electorate, cost=effect.cost)):
+    if effect.cost > electorate.cost and not passes(replace(electorate, cost=effect.cost)):
         return f"it now costs {float(effect.cost):g}, and for that the policy needs other votes"
     # A reload now also covers the nodes that were added during the vote, and those may have other owners.
     has_late_nodes = bool(rebased.reloads) and rebased.touches != electorate.touches
-    if has_late_nodes and not passes(state.policy, replace(electorate, touches=rebased.touches)):
+    if has_late_nodes and not passes(replace(electorate, touches=rebased.touches)):
         return "it now reloads further nodes, and for those the policy needs other votes"
     # A queue's change may need a person by now, for example because its test on past cases has become outdated.
     why = why_person_decides(state, proposal)
-    if why and not passes(state.policy, replace(electorate, needs_person=why)):
+    if why and not passes(replace(electorate, needs_person=why)):
         return why
     return ""
 
