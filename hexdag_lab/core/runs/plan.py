@@ -185,7 +185,7 @@ class _Planner:
         for _upstream, name in changeset.edges:
             record = self.record_of(name)
             # Skip a node that is new or removed, or whose result the change sets or discards: other steps plan those.
-            if record is None or name not in self.new or name in changeset.results:
+            if record is None or name not in self.new or name in changeset.results:  # `self.new` is the new graph
                 continue
             handling = changeset.handling.get(name, _DEFAULT_HANDLING)
             if _failed(record) or (record.state in PASSED and handling.finished == "rerun"):
@@ -241,7 +241,11 @@ class _Planner:
                     self._rerun(name)
 
     def plan_dependents(self, cleanups: Iterable[str]) -> None:
-        """Restart or rerun the nodes below reopened nodes, and the nodes whose work a clean-up has undone."""
+        """Restart or rerun the nodes below reopened nodes, and the nodes whose work a clean-up has undone.
+
+        `cleanups` are the nodes with `always=True`. If one has stopped the cluster that an earlier node had started,
+        then a node that runs again may need that cluster, so the earlier node has to run again too.
+        """
         # A node that gets its result from the change does not run, whatever happens above it.
         nodes_with_set_result = {name for name, result in self.changeset.results.items() if result is not None}
         outdated_nodes = _outdated_nodes(self.new, self.reopened, self.record_of, nodes_with_set_result)

@@ -75,8 +75,9 @@ class EffectHandlers:
 
         This returns at once. The work is queued, and is done in order for each run.
         """
-        self._surroundings.follow(run, state)  # remembers a queue's state, in which `_submit` finds its versions
-        self._delete_replaced_polls(run, state)
+        # In a queue, a task gets the environment of its own version, which is looked up in this state.
+        self._surroundings.follow(run, state)
+        self._delete_replaced_polls(run, state)  # a queue's source is called again and again, and keeps one result
         for effect in effects:
             self._start(run, effect, state)
         if state.resting and events:  # it has come to rest, or changed while resting: free its data in the pool

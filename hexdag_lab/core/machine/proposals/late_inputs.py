@@ -22,8 +22,8 @@ def with_rerun_risks(state: RunState, proposal: Proposal, effect: Effect, electo
     """
     proposer = state.seats.get(proposal.by)
     is_person = proposer is not None and proposer.human
-    # `effect.reopened` has the nodes that run again although the change does not ask for it. Only those reruns count
-    # here. One that the change asks for is left to the policy, and to `electorate._nodes_needing_person`.
+    # `effect.reopened` has the nodes that run again although the change does not ask for it. A change without such
+    # nodes is left to the policy, even if it asks for reruns. With one, all of its reruns are examined.
     if is_person or not effect.reopened:
         return replace(electorate, repeated=(), often_rerun=())
     rerun_nodes = sorted({*effect.rerun, *effect.restart})  # these include the nodes below the reopened ones

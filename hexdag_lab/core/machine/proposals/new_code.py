@@ -50,7 +50,7 @@ def with_present_code(state: RunState, proposal: Proposal) -> Changeset | Confli
     Otherwise, applying the proposal would bring old code back. Returns the same object if nothing was missed, and a
     `Conflict` if the new code does not fit.
     """
-    # Drop the change's update of the catalog if another reload has made the same update meanwhile.
+    # A reload also updates the function in the run's catalog. Drop that part if an equal reload was quicker.
     change = _without_renewed_operations(state, proposal.changeset)
     # A revert, a study's finding (`evidence`) and a notebook's cell (`follows`) ask for exactly this code, even if old.
     if change.intent.is_revert or proposal.evidence is not None or proposal.follows:
@@ -69,8 +69,8 @@ def with_present_code(state: RunState, proposal: Proposal) -> Changeset | Confli
     updated_change = _with_nodes(change, updated_nodes)
     if not is_reload:
         return updated_change
-    # Extend the reload to the nodes that others have added with the old code. This is the last chance: the updated
-    # reload gets a new vote, based on the present version, and those nodes would then seem left out on purpose.
+    # A reload also covers the nodes that were added after its base version. An updated proposal gets the present
+    # version as its base, and would then miss them. So add them now.
     return with_late_nodes(state, updated_change, proposal)
 
 
