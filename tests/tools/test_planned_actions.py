@@ -1,6 +1,7 @@
 """A dry run lists its actions, and nobody is asked about them."""
 
 import json
+import os
 import secrets
 from contextlib import suppress
 from typing import Annotated, Any
@@ -10,6 +11,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.cli.main import main
 from hexdag_lab.core.machine.proposals.outcomes import lessons
+from hexdag_lab.worker.execute import _Stopwatch
 from hexdag_lab.worker.maps.progress import ItemProgress
 from tests.tools.desk import ME, PATIENCE, chat, error_of, lines, note, pay, refund, request, result, send, start
 from tests.tools.planned_refunds import amounts_of, draft
@@ -69,6 +71,37 @@ def test_a_pass_with_the_same_result_and_duration_has_its_own_actions(lab, book,
 
 
 @pytest.mark.parametrize("each", [None, "amounts"])
+def test_a_pass_that_equals_an_undone_one_has_its_own_actions(lab, book, monkeypatch, each):
+    end = ItemProgress.end
+    monkeypatch.setattr(ItemProgress, "end", lambda self, position, outcome, _: end(self, position, outcome, 0.0))
+    monkeypatch.setattr(_Stopwatch, "seconds", lambda self: 0.0)
+
+    @hx.node(each=each)
+    def work(amounts, book):
+        amount = int(os.environ["AMOUNT"])
+        pay(book, amount)
+        return amount > 1
+
+    def rerun(amount):
+        monkeypatch.setenv("AMOUNT", str(amount))
+        run.rerun("work", items=each and ["a"])
+        result(run)
+        assert amounts_of(run) == [amount]
+
+    monkeypatch.setenv("AMOUNT", "1")
+    run = draft(lab, work, amounts={"a": 0}, book=book)
+    result(run)
+    rerun(2)
+    run.revert(1)
+    assert (run.wait_for_inbox(PATIENCE), amounts_of(run)) == ([], [1])
+    rerun(3)
+    run.revert(3)
+    assert (run.wait_for_inbox(PATIENCE), amounts_of(run)) == ([], [1])
+    run.revert(2)
+    assert (run.wait_for_inbox(PATIENCE), amounts_of(run)) == ([], [2])
+
+
+@pytest.mark.parametrize("each", [None, "amounts"])
 @pytest.mark.parametrize("ending", ["skips", "fails", "is empty"])
 def test_a_node_that_no_longer_runs_plans_nothing(lab, book, each, ending):
     def amounts(how="works"):
@@ -98,6 +131,16 @@ def test_it_stays_dry_after_a_restart_and_in_a_fork(restartable, book):
         each.rerun("work", actions=True)
         assert (result(each), each.dry_run, amounts_of(each)) == (["Done."], True, [10])
     assert lines(book) == []
+
+
+def test_an_undone_edit_of_a_fork_plans_nothing(lab, book):
+    run = draft(lab, work, amounts=[10], book=book)
+    result(run)
+    fork = run.fork()
+    fork.set_params("work", {"amounts": [20]})
+    assert (result(fork), amounts_of(fork)) == (["Done."], [20])
+    fork.revert(1)
+    assert (result(fork), amounts_of(fork)) == (["Done."], [])
 
 
 # -- results

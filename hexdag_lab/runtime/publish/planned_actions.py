@@ -31,11 +31,12 @@ def _steps_of(view: RunView, reader: StepReader, node: str) -> Iterator[Recorded
         if rec.is_under_way or rec.declined or rec.state in (NodeState.FAILED, NodeState.SUSPENDED):
             yield from reader.steps(node)
         return
+    # An undone edit brings back the results of a pass that is not the latest.
+    actions = VersionActions(view, view.state.version, node)
     try:
-        # An undone edit brings back the results of a pass that is not the latest.
-        items = VersionActions(view, view.state.version, node).items
+        items = actions.items
     except (HexdagError, OSError):
-        if not rec.set_by:
+        if not (rec.set_by or actions.is_of_other_run):
             yield from reader.steps(node)
         return
     for item in items.values():

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 from collections import defaultdict
-from collections.abc import Hashable
+from collections.abc import Hashable, Iterator
 from functools import cached_property
 from typing import Any, NamedTuple
 
@@ -82,6 +82,12 @@ class VersionActions:
     def is_outdated(self) -> bool:
         return self.node in outdated(self._state)
 
+    @property
+    def is_of_other_run(self) -> bool:
+        """Whether its result was taken over, as in a fork."""
+        rec = self.record
+        return rec is not None and not (self._original(rec).started or rec.reuse.origin)
+
     @cached_property
     def shows_arguments(self) -> bool:
         steps = (step for item in self.items.values() for step in item.steps)
@@ -116,7 +122,7 @@ class VersionActions:
             return "it was skipped"
         if rec.state is not NodeState.SUCCEEDED:
             return "it has not finished"
-        if not (self._original(rec).started or rec.reuse.origin):
+        if self.is_of_other_run:
             return "it has the result of another run"
         return ""
 
@@ -135,18 +141,39 @@ class VersionActions:
     # -- which attempts have made an outcome
 
     @cached_property
-    def _history(self) -> list[NodeRecord]:
-        """The node's records up to this version, each as it was when it ended or was replaced."""
+    def _history(self) -> dict[int, NodeRecord]:
+        """The node's records by version, up to this one, each as it was when it ended or was replaced."""
         state, node = self._view.state, self.node
         numbers = (version.number for version in state.versions[: self._number] if node in version.dag)
-        return [records_in(state, number)[node] for number in numbers if version_at_end(state, number, node) == number]
+        ends = (number for number in numbers if version_at_end(state, number, node) == number)
+        return {number: records_in(state, number)[node] for number in ends}
 
     def _original(self, rec: NodeRecord) -> NodeRecord:
-        """The record of the attempt that made a result. A restored one has its code and duration, but not its fence."""
-        return next(old for old in self._history if (old.code, old.seconds) == (rec.code, rec.seconds))
+        """The record of the attempt that made a result. A restored one has its duration, but not its fence."""
+        while number := self._restored_from(rec.version):
+            old = records_in(self._view.state, number)[self.node]
+            if old.seconds != rec.seconds:  # the restored result was lost, and has been made again
+                break
+            rec = old
+        return rec
+
+    def _restored_from(self, number: int) -> int:
+        """The version whose outcome the node has got back in version `number`; 0 if it has got none."""
+        state = self._view.state
+        proposal = state.proposals.get(state.versions[number - 1].proposal or "")
+        outcome = proposal and proposal.changeset.results.get(self.node)
+        return outcome.version if outcome else 0
+
+    def _lineage(self) -> Iterator[NodeRecord]:
+        """Yields `_history` from its end, without the records that a revert has undone."""
+        number = self._number
+        while number:
+            if number in self._history:
+                yield self._history[number]
+            number = self._restored_from(number) or number - 1
 
     def _fences_of(self, rec: NodeRecord) -> range:
-        earlier = max((old.fence for old in self._history if old.fence < rec.fence), default=0)
+        earlier = max((old.fence for old in self._history.values() if old.fence < rec.fence), default=0)
         return range(earlier + 1, rec.fence + 1)
 
     def _fences_by_item(self, rec: NodeRecord, ids: dict[int, ItemIds]) -> dict[int, range]:
@@ -155,7 +182,7 @@ class VersionActions:
             return {}
         # Two attempts may save equal bytes, so a batch is also known by its index and by when its list was begun.
         by_batch = {}
-        for old in reversed(self._history):
+        for old in self._lineage():
             if old.items.since == rec.items.since:
                 by_batch.update(dict.fromkeys(enumerate(old.items.saved), self._fences_of(old)))
         first = by_batch[0, rec.items.saved[0]]
