@@ -11,10 +11,13 @@ import hexdag_lab as hx
 from hexdag_lab.testing.endpoint import ScriptedEndpoint
 from hexdag_lab.worker.process import jobs
 from hexdag_lab.worker.steps import waiting
+from hexdag_lab.worker.steps.scope import current_scope
 from tests.tools.desk import (
     ME,
     chat,
+    is_first,
     lines,
+    look_up,
     note,
     open_gate,
     pass_gate,
@@ -124,3 +127,27 @@ def test_an_abandoned_wait_for_money_keeps_no_result(lab, book):
         pass_gate(book, "gone")
         run.raise_budget(cost=1)
         assert (result(run), len(model.asked)) == ("answer", 1)
+
+
+@hx.tool(read_only=True)
+def research(url, text):
+    return chat(url, text)
+
+
+@pytest.mark.parametrize("each", [None, "names"])
+@pytest.mark.parametrize("ask", [chat, research], ids=["own call", "inside a tool"])
+def test_a_pass_that_leaves_a_wait_for_money_behind_keeps_no_result(lab, book, ask, each):
+    @hx.node(each=each, effects=True)
+    def work(names, book, url):
+        look_up(book, "prices")  # after a tool, a call waits in place
+        answer = ThreadPoolExecutor().submit(ask, url, "hello")
+        if is_first(book):
+            until(lambda: current_scope().calls.wait_kind() == "money")
+            return "fallback"
+        return answer.result()
+
+    with ScriptedEndpoint("answer") as model:
+        run = start(lab, work, names=["a"], book=book, url=model.url, budget=0.0001)
+        until(lambda: (record := run.state.nodes["work"]).started and not record.submitted)
+        run.raise_budget(cost=1)
+        assert result(run) == (["answer"] if each else "answer")

@@ -70,28 +70,66 @@ def test_a_node_ends_as_its_code_says_and_names_the_call(lab, book, work, tool):
     assert str(run.log("work")).count(f"{GAVE_UP} {tool}") == 1
 
 
-@pytest.mark.filterwarnings(f"ignore:.*{GAVE_UP}")
-@pytest.mark.parametrize("tool", [refund, settle])
-def test_an_item_that_ends_withdraws_the_request_of_its_thread(lab, book, tool):
+def in_background(function, book, *arguments):
+    def call():
+        try:
+            function(book, *arguments)
+        except BaseException as error:
+            note(f"{book}.errors", type(error).__name__)
+
+    threading.Thread(target=copy_context().run, args=[call], daemon=True).start()
+
+
+@hx.tool
+def settle_later(book, amount):
+    in_background(refund, book, amount)
+
+
+def two_items(tool):
     @hx.node(each="roles", concurrency=2)
     def work(role, book):
-        def call():
-            try:
-                tool(book, 100)
-            except BaseException as error:
-                note(f"{book}.errors", type(error).__name__)
-
         if role == "asks":
-            threading.Thread(target=copy_context().run, args=[call], daemon=True).start()
+            in_background(tool, book, 100)
         pass_gate(book, role)
 
-    run = start(lab, work, roles=["asks", "stays"], book=book)
+    return work
+
+
+@pytest.mark.filterwarnings(f"ignore:.*{GAVE_UP}")
+@pytest.mark.parametrize("tool", [refund, settle, settle_later])
+def test_an_item_that_ends_withdraws_the_request_of_its_thread(lab, book, tool):
+    run = start(lab, two_items(tool), roles=["asks", "stays"], book=book)
     request(lab)
+    if tool is settle_later:
+        until(lambda: [action.state for action in run.actions] == ["done"])
     open_gate(book, "asks")
     assert until(lambda: lines(f"{book}.errors")) == ["NotAllowed"]
     until(lambda: not lab.inbox())
     open_gate(book, "stays")
     assert (result(run), lines(book)) == ([None, None], [])
+    assert f"{GAVE_UP} refund" in str(run.log("work"))
+
+
+def is_large(book):
+    open_gate(book, "asks")
+    pass_gate(book, "late")
+    return True
+
+
+@hx.tool(approve=is_large)
+def refund_late(book, amount):
+    note(book, amount)
+
+
+@pytest.mark.filterwarnings(f"ignore:.*{GAVE_UP}")
+def test_a_call_that_was_about_to_ask_when_its_item_ended_asks_nobody(lab, book):
+    run = start(lab, two_items(refund_late), roles=["asks", "stays"], book=book)
+    until(lambda: run.nodes["work"].items.done)
+    open_gate(book, "late")
+    until(lambda: lines(f"{book}.errors") or lab.inbox())
+    open_gate(book, "stays")
+    assert (result(run), len(run.proposals), lines(f"{book}.errors")) == ([None, None], 0, ["NotAllowed"])
+    assert f"{GAVE_UP} refund_late" in str(run.log("work"))
 
 
 def test_the_log_names_each_case_that_has_lost_a_call(lab, book):

@@ -24,6 +24,7 @@ from itertools import count, zip_longest
 from queue import Empty, SimpleQueue
 from typing import Any, NamedTuple, Protocol
 from uuid import uuid4
+from weakref import ref
 
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.base.field_types import encodable
@@ -161,6 +162,10 @@ class CallScope(StepTracker):
         self.sub_agents: sub_agents.SubAgents | None = None  # until a model asks for a tool
         self.refusals: dict[str, int] = defaultdict(int)
         self.askers: dict[str, list[str]] = {}
+        # The scopes inside all tools of its root. Each lasts as long as a thread or a task can still use it.
+        self._tool_scopes: set[ref[CallScope]] = set() if outer is None else outer._tool_scopes
+        if outer is not None:
+            self._tool_scopes.add(ref(self, self._tool_scopes.discard))
 
     @property
     def is_private(self) -> bool:
@@ -175,6 +180,11 @@ class CallScope(StepTracker):
         item_id, scope = f"{self.item_id}/{call}", f"{self.place.scope}/{call}"
         failures = self.failures + earlier_tries
         return CallScope(self.attempt, self.item, item_id, failures, scope=scope, outer=self, is_action=is_action)
+
+    def open_handles(self) -> list[AnyStepHandle]:
+        """Return all steps of its node or item that have not ended, even those that a finished tool has left behind."""
+        scopes = [self.root, *filter(None, (each() for each in self._tool_scopes.copy()))]
+        return [handle for scope in scopes for handle in scope.handles.copy()]
 
     def begin(self, request: ModelRequest) -> AttemptCallHandle | None:
         if os.getpid() != self.attempt.pid:  # a fork has no connection to the lab

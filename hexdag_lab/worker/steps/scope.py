@@ -273,8 +273,6 @@ class StepScope:
                         self.at_end.pop(0)()
         finally:
             self.is_over = True
-            for handle in [] if self.calls is None else self.calls.open_steps():
-                self._warn_if_undecided(handle)
             self._withdraw_requests()
             self._forget()
 
@@ -320,14 +318,20 @@ class StepScope:
         calls = self.calls
         if calls is None or calls.place is None:
             return
-        for step in calls.open_steps():
-            if not step.decision.done():
-                calls.attempt.put(Abandoned(step))
-        if any(handle.waits_for == "money" for handle in list(calls.handles)):
-            calls.refusal = calls.refusal or ABANDONED
+        for handle in calls.open_handles():
+            if isinstance(handle, StepHandle):
+                self._withdraw(handle)
+            elif handle.waits_for == "money" and not handle.tracker.is_in_action:  # a refusal would be its outcome
+                calls.refusal = calls.refusal or ABANDONED
         has_finished = self.attempt.signal is None and not calls.refusal
         if has_finished and calls.place.scope and calls.place.scope in self.attempt.earlier.asking:
             calls.attempt.put(calls.place)
+
+    def _withdraw(self, handle: StepHandle) -> None:
+        assert self.attempt.calls is not None
+        self._warn_if_undecided(handle)
+        if not handle.decision.done():
+            self.attempt.calls.put(Abandoned(handle))
 
     def resume(self) -> None:
         """Marks this pass as continuing from the checkpoint that the node has read."""
@@ -375,7 +379,7 @@ class StepScope:
         speaker = speaker_for_journal(current_speaker(calls.askers.get(fields["name"], ())))
         intent = StepIntent(new_id(16), calls.place, is_private=self.attempt.is_private, speaker=speaker, **fields)
         handle = StepHandle(calls, intent, Decision(calls.attempt.link.wait_in_place), withheld or intent.arguments)
-        calls.attempt.put(handle)
+        self._send(handle)
         return handle
 
     def announce_again(self, handle: StepHandle, **fields: Any) -> StepHandle:
@@ -384,8 +388,15 @@ class StepScope:
         decision = Decision[StepGrant](self.calls.attempt.link.wait_in_place)
         successor = StepHandle(self.calls, replace(handle.intent, **fields), decision, handle.arguments)
         handle.close()
-        self.calls.attempt.put(successor)
+        self._send(successor)
         return successor
+
+    def _send(self, handle: StepHandle) -> None:
+        assert self.attempt.calls is not None
+        if self.root.is_over:  # it has ended while a thread prepared the step, as in `approve=` or `where=`
+            self._withdraw(handle)
+        else:
+            self.attempt.calls.put(handle)
 
     def obey(self, grant: StepGrant, what: str) -> None:
         """Raise if a grant ends the scope or the attempt."""

@@ -1,6 +1,8 @@
 """`receive(where=)` takes only its reply, and leaves the other messages of the group as they are."""
 
 import asyncio
+import threading
+from contextvars import copy_context
 
 import pytest
 
@@ -11,6 +13,7 @@ from hexdag_lab.runtime.leader import archiving
 from hexdag_lab.worker.steps.scope import current_scope
 from tests.queues.groups.desks import add, message, open_desk, text_of, until_state
 from tests.queues.walking import ME, PATIENCE, change_to, lines, states, write
+from tests.tools.desk import until
 
 
 @hx.tool(approve=True)
@@ -139,6 +142,37 @@ def test_the_message_of_a_dry_run_has_to_match(lab, text, expected):
         return hx.context().receive(5, dry_run=text, where=lambda other: other == "yes")
 
     assert lab.start(hx.Dag.of(ask), dry_run=True).wait(PATIENCE)["ask"] == expected
+
+
+@hx.node(each="mails", retries=1, backoff=0)
+def impatient(first, book):
+    """Its first try fails while a thread looks at a message."""
+
+    def is_reply(other):
+        write(book, "looks")
+        until(lambda: "retried" in lines(book))
+        return True
+
+    def listen():
+        try:
+            write(book, f"lost {text_of(hx.context().receive(where=is_reply))}")
+        except hx.NotAllowed:
+            write(book, "refused")
+
+    if not lines(book):
+        threading.Thread(target=copy_context().run, args=[listen], daemon=True).start()
+        until(lambda: lines(book))
+        raise ValueError("too slow")
+    write(book, "retried")
+    until(lambda: len(lines(book)) == 3)
+    return text_of(hx.context().receive(0))
+
+
+def test_a_thread_that_was_left_behind_takes_no_message(lab, book):
+    desk = open_desk(lab, book, impatient)
+    add(desk, message("A", 0), message("A", 1, "yes"))
+    assert desk.wait(PATIENCE)["impatient"] == {"A/0": "yes"}
+    assert lines(book) == ["looks", "retried", "refused"]
 
 
 def reply_of(sender, seconds=None):
