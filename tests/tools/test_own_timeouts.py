@@ -136,6 +136,20 @@ def test_code_that_handles_the_timeout_goes_on_and_is_warned(lab, book, model, n
     assert not lab.inbox()
 
 
+@hx.tool(read_only=True)
+async def ask_in_tool():
+    return ask()
+
+
+def test_a_timeout_around_a_tool_that_asks_is_explained(lab, book, model, recwarn):
+    run = start(lab, sender(lambda book: limited(book, ask_in_tool)), book=book, url=model.url)
+    request(lab)
+    open_gate(book, 1)
+    until(lambda: run.state.resting)
+    assert "TimeoutError" in error_of(run)
+    assert any(ADVICE in str(warning.message) for warning in recwarn)
+
+
 def test_a_node_that_has_acted_without_the_answer_fails(lab, book, model, recwarn):
     async def acting(book):
         await catching(book)

@@ -162,7 +162,7 @@ class AttemptWaits:
         for handle, grant in zip(announced, grants, strict=True):
             if grant.kind == "park":
                 if handle.intent.kind == "question" and not handle.has_request:
-                    handle.tracker.questions.append(handle)
+                    handle.tracker.root.questions.append(handle)
                 handle.has_request = True
                 handle.decision.delay()
                 self.park(handle, "people")

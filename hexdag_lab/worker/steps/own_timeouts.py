@@ -73,7 +73,8 @@ def _wait_for_answers(scope: StepScope) -> None:
     calls = scope.calls
     if calls is None or not calls.attempt.may_wait or not _goes_on(scope, calls):
         return
-    intents = [handle.intent for handle in _unanswered_questions(calls)]
+    # The lab renews a question only in the scope that has asked it, and that of a tool has ended.
+    intents = [handle.intent for handle in _unanswered_questions(calls) if handle.tracker is calls]
     handles = [scope.announce(kind="question", name=old.name, ask=old.ask, renews=old.id) for old in intents]
     is_answered = False
     for handle in handles:
