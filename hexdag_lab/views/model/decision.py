@@ -34,6 +34,7 @@ from hexdag_lab.core.votes.agent import Role
 
 from . import card_model, tally, tool_calls, wording
 from .change_summary import is_drawn_whole, summary, with_values
+from .due_votes import awaited, is_due
 from .evidence import evidence_data, fix_data, terms_data
 from .letters import letter_of
 from .review_data import CardData, FactData, LostWork, ParameterRow, ParameterTable, StepRemarkData
@@ -99,7 +100,7 @@ def decision(
         "ballots": [card_model.ballot_data(ballot, proposal, state.policy_for(proposal)) for ballot in votes.ballots],
         "advice": card_model.advice_data(proposal),
         "progress": progress,
-        "waits": f"Waits for {needed.words(viewer)}" if needed.names else "",
+        "waits": f"Waits for {awaited(state, proposal, viewer).words(viewer)}" if needed.names else "",
         "share": None if share is None else {"yes": share.yes, "no": share.no, "needed": share.needed},
         "vote": tally.vote_data(state, proposal, viewer),
         "is_own": bool(viewer) and viewer == proposal.by,
@@ -109,6 +110,7 @@ def decision(
         "rivals": [wording.clean(rival.proposal, 80) for rival in rivals(state, proposal, MOST_RIVALS)],
         "may_vote": may_vote(state, proposal, viewer),
         "may_decide": may_decide(state, proposal, viewer),
+        "is_due": is_due(state, proposal, viewer),
         "barred": barred(state, viewer),
         "needs_you": viewer in needed.names,
         "has_voted": any(ballot.voter == viewer for ballot in votes.ballots),
@@ -190,6 +192,7 @@ def expired(state: RunState, renewal: Proposal, viewer: str = "") -> dict[str, A
         "deadline": None,
         "needs_you": False,
         "may_decide": False,
+        "is_due": False,
         "waits": "",
         "vote": None,
         "is_own": False,

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 
 from hexdag_lab.core.base.wording import counted, listed
-from hexdag_lab.core.machine.explain.needed import needed_for
 from hexdag_lab.core.machine.explain.turns import activity
 from hexdag_lab.core.machine.proposals.apply_proposal import missing_votes
 from hexdag_lab.core.machine.state import RunState
@@ -14,6 +13,7 @@ from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.core.votes.agent import EXECUTOR, Role, Seat
 
 from . import wording
+from .due_votes import awaited
 from .letters import letter_of
 from .page_data import MemberData
 
@@ -85,7 +85,7 @@ def _waits(state: RunState, viewer: str) -> dict[str, str]:
     votes_due = Counter[str]()
     for proposal in state.open_proposals():
         if proposal.state is ProposalState.OPEN:
-            votes_due.update(needed_for(state, proposal, viewer).names)
+            votes_due.update(awaited(state, proposal, viewer).names)
             if proposal.call is None:
                 own[proposal.by].append(letter_of(state, proposal.id))
     for name, count in votes_due.items():

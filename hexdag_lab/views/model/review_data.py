@@ -433,6 +433,7 @@ class CardData(Card):
     rivals: Sequence[str]
     may_vote: bool
     may_decide: bool
+    is_due: NotRequired[bool]  # the viewer may decide it, and the agents that are being asked cannot
     barred: str
     needs_you: bool
     has_voted: bool

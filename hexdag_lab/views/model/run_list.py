@@ -6,7 +6,6 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 
 from hexdag_lab.core.base.wording import counted, first_few
-from hexdag_lab.core.machine.explain.needed import needed_for
 from hexdag_lab.core.machine.explain.outdated import outdated
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.studies.opening import openings
@@ -18,6 +17,7 @@ from hexdag_lab.runtime.publish.run_view import RunView, shown_inputs
 
 from . import wording
 from .calls import paid_money
+from .due_votes import awaited
 from .page_data import RunFacts, RunObjective, RunWaits
 from .queue_panel import cases_line
 from .run_panel import count_done, short
@@ -69,7 +69,7 @@ def _score(view: RunView, terms: StudyTerms) -> float | None:
 
 def _decisions(state: RunState, viewer: str) -> Iterator[RunWaits]:
     if proposals := list(state.open_proposals()):
-        needed = [needed_for(state, proposal, viewer) for proposal in proposals]
+        needed = [awaited(state, proposal, viewer) for proposal in proposals]
         yours = [voters for voters in needed if viewer in voters.names]
         who = {voters.words(viewer) for voters in yours or needed}
         text = counted(len(proposals), "proposal")

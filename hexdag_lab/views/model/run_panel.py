@@ -16,7 +16,6 @@ from hexdag_lab.core.machine.events import AnyEvent
 from hexdag_lab.core.machine.execution.holds import held_by
 from hexdag_lab.core.machine.explain.dry_runs import dry_run_note
 from hexdag_lab.core.machine.explain.goal import check_line, present_check
-from hexdag_lab.core.machine.explain.needed import needed_for
 from hexdag_lab.core.machine.explain.outdated import outdated
 from hexdag_lab.core.machine.explain.story import seen_by, sentence
 from hexdag_lab.core.machine.explain.turns import thinking_agents, troubles
@@ -38,6 +37,7 @@ from . import outcomes, wording
 from .calls import money_line
 from .changed_lines import changed_lines
 from .decision import heading
+from .due_votes import awaited
 from .queue_panel import MAX_COUNTED, queue_head, waiting_line, with_stage_states
 from .shown_diff import between
 from .tool_calls import is_about_call, is_person
@@ -150,7 +150,7 @@ def failures(state: RunState) -> list[dict[str, str]]:
 def _word(state: RunState, viewer: str) -> str:
     """The run's status in a few words for the header. What waits for the viewer comes first."""
     proposals = (state.proposals[id_] for id_ in state.open)
-    waiting = (proposal for proposal in proposals if viewer in needed_for(state, proposal, viewer).names)
+    waiting = (proposal for proposal in proposals if viewer in awaited(state, proposal, viewer).names)
     if viewer and (first := next(waiting, None)) is not None:
         proposals_due = [first, *islice(waiting, MAX_COUNTED)]
         if state.queue is not None:

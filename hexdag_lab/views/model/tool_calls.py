@@ -28,6 +28,7 @@ from hexdag_lab.runtime.publish.run_view import Read
 
 from .call_fields import argument_data, injected_fields
 from .call_messages import group_data, message_line, read_inline
+from .due_votes import awaited
 from .tool_data import ArgumentData, CallVote, DecidedCallsData, ToolCallRow, ToolCallsData
 from .wording import NOT_SIGNED_IN, clean
 
@@ -246,7 +247,7 @@ def item_data(item: object) -> int | str | None:
 def _wait(state: RunState, proposal: Proposal, viewer: str, influence: Influence | None) -> str:
     if proposal.state is ProposalState.APPROVED:
         return APPROVED_EARLY
-    needed = needed_for(state, proposal, viewer)
+    needed = awaited(state, proposal, viewer)
     if viewer not in needed.names:
         return f"Waits for {needed.words()}" if needed.names else ""
     if influence == "decides" or proposal.sealed_to(viewer, state.policy_for(proposal)):

@@ -4,17 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from hexdag_lab.core.machine.explain.influence import may_decide
 from hexdag_lab.core.machine.questions.questions import may_answer
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.lab.proposal import ProposalHandle
 from hexdag_lab.lab.question import QuestionHandle
+from hexdag_lab.views.model.due_votes import is_due
 from hexdag_lab.views.model.tool_calls import card_key
 
 
 class OwnDecisions:
-    """Tells what a viewer can decide. Without a viewer, as on a screen that all share, that is everything."""
+    """Tells what waits for a viewer. Without a viewer, as on a screen that all share, that is everything."""
 
     def __init__(self, viewer: str) -> None:
         self._viewer = viewer
@@ -34,7 +34,7 @@ class OwnDecisions:
         known = self._known.get(id_)
         if known is not None and known[0] == basis:
             return known
-        return basis, may_decide(state, proposal, self._viewer)
+        return basis, is_due(state, proposal, self._viewer)
 
 
 def inbox_groups(inbox: Iterable[ProposalHandle | QuestionHandle]) -> dict[str, tuple[RunState, list[Proposal]]]:

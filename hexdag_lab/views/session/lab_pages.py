@@ -70,7 +70,7 @@ class LabPages:
         self._renewals, self._runs = Renewals(), RunList(user.lab, user.viewer)
 
     def count_own_decisions(self) -> int:
-        """How many open proposals and questions of all runs the viewer can decide."""
+        """How many open proposals and questions of all runs wait for the viewer."""
         return len(self._own.among(self._lab.inbox()))
 
     def decide(self, rows: Sequence[RunRow]) -> dict[str, Any]:

@@ -1572,6 +1572,7 @@ export interface CardData {
   rivals: string[];
   may_vote: boolean;
   may_decide: boolean;
+  is_due?: boolean;
   barred: string;
   needs_you: boolean;
   has_voted: boolean;

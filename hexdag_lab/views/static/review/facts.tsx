@@ -40,7 +40,7 @@ export function outcomeOf({ state, decided_by: by }: CardData): string {
 }
 
 export const Waits = ({ card }: Props) =>
-  card.waits ? <Badge tone={card.needs_you ? "warn" : ""}>{card.waits}</Badge> : null;
+  card.waits ? <Badge tone={card.needs_you && card.is_due ? "warn" : ""}>{card.waits}</Badge> : null;
 
 /** The work that an approval throws away. That of running nodes grows. */
 export function Lost({ card: { lost, live } }: Props) {

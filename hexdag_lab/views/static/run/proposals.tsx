@@ -83,11 +83,11 @@ export function Proposals({ cards, acts, selected, select, review, hasGraph, cla
 const Letters = ({ cards, selected, select }: Pick<ProposalsProps, "cards" | "selected" | "select">) => (
   <div class="letters" role="group" aria-label="Go to a proposal">
     <span class="dim">{cards.length} open</span>
-    {cards.map(({ id, letter, heading, needs_you: isDue }) => (
+    {cards.map(({ id, letter, heading, needs_you: isNeeded, is_due: isDue }) => (
       <button
         type="button"
         key={id}
-        class={isDue ? "is-due" : ""}
+        class={isNeeded && isDue ? "is-due" : ""}
         title={heading}
         aria-label={`Proposal ${letter}`}
         aria-pressed={id === selected}
