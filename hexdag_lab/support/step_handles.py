@@ -138,12 +138,6 @@ class StepTracker:
         """One of its steps is handed its result."""
         self.arrived[key] = self.moved_at = time.monotonic()
 
-    def open_steps(self) -> list[StepHandle]:
-        """Return its tool calls and questions that have not ended, with those inside its tools."""
-        handles = [handle for handle in list(self.handles) if isinstance(handle, StepHandle)]
-        inner = (step for handle in handles if handle.inside is not None for step in handle.inside.open_steps())
-        return [*handles, *inner]
-
     def wait_kind(self) -> WaitReason:
         """Return what all its steps wait for; empty if one does not wait."""
         kinds = {handle.wait_kind() for handle in list(self.handles)}

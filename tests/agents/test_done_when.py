@@ -544,6 +544,26 @@ def test_the_terminal_does_not_call_an_unmet_goal_a_success(tmp_path, capsys):
     assert "run pumps is SUCCEEDED, goal not met" in printed
 
 
+@pytest.mark.filterwarnings("ignore::hexdag_lab.StaleWarning")
+def test_the_header_says_if_the_goal_is_met_only_by_stale_results(lab):
+    def source():
+        return "A [1]"
+
+    def report(source):
+        return source
+
+    def shown():
+        run.wait(PATIENCE)
+        return header(run.state, {})["goal_check"]
+
+    run = lab.start(hx.Dag.of(source, report), goal=GOAL, done_when=cites)
+    assert shown() == {"text": "met in v1", "tone": "ok"}
+    run.reload(hx.NodeSpec("source", lambda: "B [2]")).wait(PATIENCE)
+    assert shown() == {"text": "met in v2 (stale: report)", "tone": "warn"}
+    run.run_stale().wait(PATIENCE)
+    assert shown() == {"text": "met in v3", "tone": "ok"}
+
+
 def test_the_header_the_terminal_the_list_of_runs_and_an_assistant_have_the_goal_and_its_check(lab):
     run = lab.start(hx.Dag.of(report), goal=GOAL, done_when=cites)
     wait_unmet(run)

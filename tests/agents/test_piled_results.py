@@ -115,8 +115,11 @@ def test_one_result_gets_one_call_if_its_answer_has_room_left(watch: Any) -> Non
 @pytest.mark.parametrize(("results", "calls"), [(1, 3), (4, 4)])
 def test_a_model_that_always_fills_the_form_comes_to_rest(watch: Any, results: int, calls: int) -> None:
     names = iter(range(100))
-    run, prompts = watch(results, lambda prompt: inspecting([f"n{next(names)}" for _ in range(6)]))
+    with pytest.warns(UserWarning, match=f"scout has filled {calls} answers in a row and was not asked again"):
+        run, prompts = watch(results, lambda prompt: inspecting([f"n{next(names)}" for _ in range(6)]))
     assert (len(prompts), len(run.result("report"))) == (calls, 6 * calls)
+    run.tell("scout", "Propose what is still missing").wait(PATIENCE)
+    assert len(run.wait(PATIENCE)["report"]) == 6 * (calls + 1)
 
 
 @pytest.mark.slow

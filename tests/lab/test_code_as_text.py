@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.agents.prompt_context import proposal_text
 from hexdag_lab.core.machine.explain.diffs import proposal_diff
 
 PIPELINE = '''
@@ -548,3 +549,18 @@ class TestAVersionAsAModule:
         assert main(["import", str(tmp_path / "r.zip"), "--store", stores[1]]) == 0
         with hx.Lab(pool="inline", store=stores[1]) as lab:
             assert lab.open_run("r").code() == code
+
+
+@pytest.mark.filterwarnings("ignore::hexdag_lab.StaleWarning")
+def test_voters_and_the_diff_are_told_of_results_that_a_revert_replaces_without_a_change_of_code(lab):
+    run = lab.start(hx.Dag.of(hx.NodeSpec("assess", lambda: "patched")))
+    run.wait(30)
+    run.reload(hx.NodeSpec("assess", lambda: "exposed")).wait(30)
+    run.run_stale().wait(30)
+    run.wait(30)
+    of_result = run.revert(to=2)
+    line = "assess gets back its result of v2"
+    assert line in of_result.diff
+    assert line in proposal_text(run.state.proposals[of_result.id], run.state, whole=True)
+    of_result.wait(30)
+    assert "gets back" not in run.revert(to=1).diff, "the change of its code explains it"

@@ -101,6 +101,23 @@ def test_a_pass_that_equals_an_undone_one_has_its_own_actions(lab, book, monkeyp
     assert (run.wait_for_inbox(PATIENCE), amounts_of(run)) == ([], [2])
 
 
+@pytest.mark.parametrize("each", [None, "owed"])
+def test_a_revert_above_a_node_brings_back_its_actions_although_its_result_is_the_same(lab, book, each):
+    def owed(amount=900):
+        return {"a": amount}
+
+    @hx.node(each=each)
+    def work(owed, book):
+        return pay(book, owed if each else owed["a"])
+
+    run = draft(lab, owed, work, book=book)
+    result(run)
+    run.set_params("owed", {"amount": 450})
+    assert (run.wait_for_inbox(PATIENCE), amounts_of(run)) == ([], [450])
+    run.revert(1)
+    assert (run.wait_for_inbox(PATIENCE), amounts_of(run)) == ([], [900])
+
+
 @pytest.mark.parametrize("each", [None, "amounts"])
 @pytest.mark.parametrize("ending", ["skips", "fails", "is empty"])
 def test_a_node_that_no_longer_runs_plans_nothing(lab, book, each, ending):

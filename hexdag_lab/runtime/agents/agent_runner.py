@@ -42,6 +42,7 @@ from hexdag_lab.core.proposals.proposal import Proposal, Request
 from hexdag_lab.core.proposals.turn import AgentTurn
 from hexdag_lab.core.runs.agent_calls import Call
 from hexdag_lab.core.runs.model_calls import CallIntent
+from hexdag_lab.core.runs.surroundings import RunNotice
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.votes.agent import ANSWER_SECONDS, Seat
 from hexdag_lab.core.votes.ballot import Ballot, Choice, ceiling, choice_of
@@ -480,12 +481,13 @@ class AgentRunner:
             calls += 1
             suffix = f".{calls}" if calls > len(pile) else ""
             seen = await self._propose_answer(run, agent, next(unused, event), answer, pile, suffix)
-            # The calls are limited, so a model that always fills its form comes to rest.
-            if calls < len(pile):
-                has_more = watcher.is_full(answer, agent, state)
-            else:
-                has_more = calls < MAX_FULL_ANSWERS and watcher.is_at_limit(answer, state)
+            has_more = (
+                watcher.is_full(answer, agent, state) if calls < len(pile) else watcher.is_at_limit(answer, state)
+            )
             if seen.failure or not has_more:
+                break
+            if calls >= max(len(pile), MAX_FULL_ANSWERS):  # so a model that always fills its form comes to rest
+                self._door.put(run, _cut_off_notice(agent, calls, event))
                 break
             self._places.restart_holds(run, agent)
         _mark_answered(pending, pile)
@@ -633,6 +635,12 @@ class _Seen(NamedTuple):
             timed_out=self.timed_out,
             answered=self.answered,
         )
+
+
+def _cut_off_notice(agent: str, calls: int, event: AnyEvent) -> RunNotice:
+    problem = f"{agent} has filled {calls} answers in a row and was not asked again, so it may have more to propose"
+    fix = f"To ask for the rest, call run.tell({agent!r}, 'Propose what is still missing')"
+    return RunNotice(f"{agent} was cut off at {event.seq}", f"{problem}. {fix}")
 
 
 def _mark_answered(pending: deque[Any], pile: Sequence[AnyEvent]) -> None:

@@ -15,7 +15,7 @@ from hexdag_lab.core.evidence.evidence import Evidence
 from hexdag_lab.core.machine.events import AnyEvent
 from hexdag_lab.core.machine.execution.holds import held_by
 from hexdag_lab.core.machine.explain.dry_runs import dry_run_note
-from hexdag_lab.core.machine.explain.goal import check_line, present_check
+from hexdag_lab.core.machine.explain.goal import check_line, present_check, stale_in_check
 from hexdag_lab.core.machine.explain.outdated import outdated
 from hexdag_lab.core.machine.explain.story import seen_by, sentence
 from hexdag_lab.core.machine.explain.turns import thinking_agents, troubles
@@ -105,7 +105,7 @@ def _goal_check(state: RunState) -> dict[str, str] | None:
     if not (text := check_line(state)):
         return None
     check = present_check(state)
-    tones = {True: "ok", False: "bad", None: "warn"}
+    tones = {True: "warn" if stale_in_check(state) else "ok", False: "bad", None: "warn"}
     return {"text": text, "tone": "" if check is None else tones[check.met]}
 
 

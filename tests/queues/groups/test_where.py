@@ -188,7 +188,7 @@ async def ask_both(first, book):
     tasks = {}
     for sender in senders:
         tasks[sender] = asyncio.create_task(asyncio.to_thread(reply_of, sender))
-        while not (tracker.open_steps() or tasks[sender].done()):  # noqa: ASYNC110 (no event says it)
+        while not (tracker.open_handles() or tasks[sender].done()):  # noqa: ASYNC110 (no event says it)
             await asyncio.sleep(0.01)
     return {sender: await task for sender, task in tasks.items()}
 

@@ -82,7 +82,21 @@ def proposal_diff(
     for name, outcome in sorted(change.results.items()):
         if outcome is not None and outcome.by and outcome.result is not None:
             _add_result(differ, name, _as_set(state, name, outcome), values)
+    if not in_words:  # a screen lists them among the changes
+        _add_restored_results(differ, base.dag, change)
     return differ.result()
+
+
+def _add_restored_results(differ: Differ, dag: Dag, change: Changeset) -> None:
+    """Name the results that a revert replaces although no change of the graph explains it, as after a rerun."""
+    restored_nodes = {name: result.version for name, result in change.results.items() if result and result.version}
+    if not restored_nodes or change.inputs:
+        return
+    changed_nodes = {*change.nodes, *(down for _, down in change.edges)}
+    nodes_below = dag.below(*(name for name in changed_nodes if name in dag))
+    names = sorted(restored_nodes.keys() - changed_nodes - nodes_below)
+    lines = [f"# {name} gets back its result of v{restored_nodes[name]}." for name in names]
+    differ.section("results", "", "\n".join(lines), whole=False)
 
 
 def _known_code(state: RunState, dag: Dag, change: Changeset) -> KnownCode:

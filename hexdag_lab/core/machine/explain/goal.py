@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 from hexdag_lab.core.base.safe_text import safe_line
-from hexdag_lab.core.base.wording import shortened
+from hexdag_lab.core.base.wording import first_few, shortened
+from hexdag_lab.core.machine.discussion.goal_checks import nodes_by_parameter
 from hexdag_lab.core.machine.discussion.turns import planners
 from hexdag_lab.core.machine.execution.attempts import awaits_goal_check
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.goal_check import GoalCheck
 
+from .outdated import outdated
 from .turns import turn_outcome
 
 MAX_QUOTED = 400  #: characters of a check in a sentence
+MAX_NAMED = 3  #: stale nodes in the header
 
 
 def describe_check(check: GoalCheck) -> str:
@@ -27,7 +30,18 @@ def check_line(state: RunState) -> str:
         return f"{done_when.name} is checking v{state.version}"
     if (check := state.discussion.goal_check) is None:
         return f"{done_when.name} has not seen any results yet"
+    if stale_nodes := stale_in_check(state):
+        return f"{describe_check(check)} (stale: {first_few(stale_nodes, MAX_NAMED)})"
     return describe_check(check)
+
+
+def stale_in_check(state: RunState) -> list[str]:
+    """Return the outdated nodes whose results `done_when` has seen. Its answer may change when they run again."""
+    outdated_nodes = outdated(state) if present_check(state) else {}
+    if not outdated_nodes:
+        return []
+    seen_nodes = {name for names in nodes_by_parameter(state).values() for name in names}
+    return sorted(seen_nodes & outdated_nodes.keys())
 
 
 def present_check(state: RunState) -> GoalCheck | None:

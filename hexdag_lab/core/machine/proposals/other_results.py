@@ -159,7 +159,7 @@ def reverted(state: RunState, number: int) -> Changeset:
     touched = {*change.nodes, *(down for _, down in change.edges)}
     results = {
         name: outcome for name, outcome in outcomes.items()
-        if name in touched or name in change.notes or _differs(state.nodes.get(name), outcome)
+        if name in touched or name in change.notes or _differs(state, name, outcome)
     }  # fmt: skip
     touched -= results.keys()
     again = {name for name, rec in version.nodes.items() if _is_gone(state.nodes.get(name), rec)} - touched
@@ -217,9 +217,16 @@ def _is_gone(now: NodeRecord | None, then: NodeRecord) -> bool:
     return then.in_pool and now is not None and not same and now.state in _HAS_RUN
 
 
-def _differs(now: NodeRecord | None, then: Outcome) -> bool:
-    seen = None if now is None else (now.state, now.result, now.failure, now.stale)
-    return seen != (then.state, then.result, then.failure, then.stale)
+def _differs(state: RunState, name: str, then: Outcome) -> bool:
+    """Whether a node has another outcome now than it had in an earlier version."""
+    now = state.nodes.get(name)
+    if now is None:
+        return True
+    # In a dry run, another attempt may have planned other actions, although its result is the same.
+    has_planned_actions = state.dry_run is not None and state.steps.of_node(name).marked
+    if has_planned_actions and now.seconds != then.seconds:
+        return True
+    return (now.state, now.result, now.failure, now.stale) != (then.state, then.result, then.failure, then.stale)
 
 
 def restored(rec: NodeRecord, version: int) -> Outcome:
