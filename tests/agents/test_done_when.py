@@ -558,7 +558,7 @@ def test_the_header_says_if_the_goal_is_met_only_by_stale_results(lab):
 
     run = lab.start(hx.Dag.of(source, report), goal=GOAL, done_when=cites)
     assert shown() == {"text": "met in v1", "tone": "ok"}
-    run.reload(hx.NodeSpec("source", lambda: "B [2]")).wait(PATIENCE)
+    run.reload(hx.NodeSpec("source", lambda: "B [1]")).wait(PATIENCE)
     assert shown() == {"text": "met in v2 (stale: report)", "tone": "warn"}
     run.run_stale().wait(PATIENCE)
     assert shown() == {"text": "met in v3", "tone": "ok"}

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import asyncio
 import inspect
+import logging
 import time
 from collections import deque
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
@@ -66,6 +67,7 @@ VOTE_SECONDS = HOOK_SECONDS = ANSWER_SECONDS
 POLL_INTERVAL = 0.5  #: seconds between two checks whether another desk is alive, or a store answers again
 MAX_FULL_ANSWERS = 3  #: calls of a model that keeps filling its form, unless it has more results to answer
 AT_ONCE = 8  #: agents that are called at the same time; one that exceeds its timeout no longer counts
+_log = logging.getLogger(__name__)
 
 
 class AgentFunctions(NamedTuple):
@@ -146,6 +148,8 @@ class Door(NamedTuple):
     lives: Callable[[str], Awaitable[bool]]
     events: Callable[[str], Sequence[AnyEvent]] = lambda run: ()
     stored_catalog: Callable[[], Awaitable[Catalog]] | None = None
+    #: Only the leader keeps a run's notices, so another process logs them.
+    notify: Callable[[str, RunNotice], None] = lambda run, notice: _log.warning("run %s: %s", run, notice.text)
 
 
 class _Earlier(NamedTuple):
@@ -481,13 +485,14 @@ class AgentRunner:
             calls += 1
             suffix = f".{calls}" if calls > len(pile) else ""
             seen = await self._propose_answer(run, agent, next(unused, event), answer, pile, suffix)
-            has_more = (
-                watcher.is_full(answer, agent, state) if calls < len(pile) else watcher.is_at_limit(answer, state)
-            )
+            if calls < len(pile):
+                has_more = watcher.is_full(answer, agent, state)
+            else:
+                has_more = watcher.is_at_limit(answer, state)
             if seen.failure or not has_more:
                 break
             if calls >= max(len(pile), MAX_FULL_ANSWERS):  # so a model that always fills its form comes to rest
-                self._door.put(run, _cut_off_notice(agent, calls, event))
+                self._door.notify(run, _cut_off_notice(agent, calls, event))
                 break
             self._places.restart_holds(run, agent)
         _mark_answered(pending, pile)

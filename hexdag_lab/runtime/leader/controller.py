@@ -128,6 +128,7 @@ class Controller:
             self._desk_lives,
             lambda run: self.feed(run).events,
             lambda: load_catalog(self._store, self._shipping.key),
+            notify=self.put,
         )
         self.desk = AgentRunner(door, self._shipping)
         self._locks = Locks(self._store, self._lead.owner, self.put)
@@ -303,7 +304,7 @@ class Controller:
 
     # -- for this process
 
-    def put(self, run: str, message: ms.Message | Note | Notes) -> None:
+    def put(self, run: str, message: ms.Message | Note | Notes | RunNotice) -> None:
         """Send the controller a message about a run ("": all runs). Call it from any thread; it returns immediately."""
         self._inbox.put(InboxItem(run, message))
 

@@ -15,6 +15,7 @@ from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.messages import Message
 from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.surroundings import RunNotice
 from hexdag_lab.runtime.journal.store_schema import LeaderRequest
 from hexdag_lab.runtime.thread import set_within
 from hexdag_lab.worker.context import Note, Notes
@@ -25,7 +26,7 @@ class InboxItem(NamedTuple):
     the id and the place in the store's inbox of a command that came from another process."""
 
     run: str
-    message: Message | LeaderRequest | Note | Notes | Refused | int  # the last two are answers to a request
+    message: Message | LeaderRequest | Note | Notes | RunNotice | Refused | int  # the last two answer a request
     reply: Future[Any] | None = None
     command: str = ""
     offset: int = 0
