@@ -1,5 +1,6 @@
 """The graph on a run's page: whatever its shape, each node is named or counted, and no text is too small."""
 
+import re
 from contextlib import closing, contextmanager
 
 import pytest
@@ -181,3 +182,46 @@ def test_an_open_page_follows_proposals_and_versions_and_no_box_moves_past_anoth
         expect(button(graph, "diagnose_a")).to_have_accessible_name("diagnose_a: waiting, wave 3")
         assert button(graph, "diagnose_a").bounding_box()["y"] < button(graph, "diagnose_c").bounding_box()["y"]
         check_readable(graph, 13)
+
+
+def unfold(graph, title, *, is_open=True):
+    head = graph.get_by_role("button", name=title)
+    if head.get_attribute("aria-expanded") != str(is_open).lower():
+        head.click()
+    expect(head).to_have_attribute("aria-expanded", str(is_open).lower())
+    return head
+
+
+@pytest.mark.parametrize("screen", [LAPTOP, PHONE], ids=["laptop", "phone"])
+def test_a_folded_box_a_stack_and_the_last_row_of_a_table_count_their_stale_nodes(pages, screen):
+    with served(hx.Dag.of(node("alert"))) as (run, address):
+        graphs.finished_sites(run)
+        graph = graph_at(pages, address, screen)
+        head = unfold(graph, "Audit Graz", is_open=False)
+        unfold(graph, "Ten sites")
+        unfold(graph, "Four fits")
+        expect(graph).not_to_contain_text("stale")
+        graphs.set_alert_by_hand(run)
+        expect(head).to_contain_text("2 steps · 2 stale")
+        expect(head).to_have_accessible_name(re.compile("2 succeeded, 2 stale$"))
+        expect(graph.get_by_role("button", name="fit × 4: 4 succeeded, 4 stale")).to_contain_text("4 stale")
+        expect(graph.locator(".box-more")).to_have_text("2 more · 6 stale")
+        check_readable(graph, len(run.dag))
+
+
+def test_the_head_of_a_box_says_who_has_changed_its_nodes_and_has_room_for_that(pages):
+    with served(hx.Dag.of(node("alert"))) as (run, address):
+        graphs.finished_sites(run)
+        for editor in ("dba", "sre"):
+            for name in ("pull_logs_a", "pull_metrics_a", "diagnose_a"):
+                run.set_params(name, {"service": editor}, by=editor).vote("dana", "approve")
+                run.wait(60)
+        graph = graph_at(pages, address)
+        head = unfold(graph, "Audit Graz", is_open=False)
+        expect(head).to_contain_text("sre · v4 · 1 changed by dba · v5")
+        expect(head).to_have_attribute("title", "Audit Graz\nsre · v4 · 1 changed by dba · v5 · scan, assess")
+        byline = unfold(graph, "Ten sites").get_by_text("changed by")
+        assert byline.evaluate("(text) => [text.clientWidth > 170, text.scrollWidth <= text.clientWidth]") == [
+            True,
+            True,
+        ]

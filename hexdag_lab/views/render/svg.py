@@ -6,7 +6,7 @@ It has the boxes of the live graph, all open. No font can be measured here, so w
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from html import escape
 from itertools import accumulate
 from typing import NamedTuple
@@ -15,6 +15,7 @@ from unicodedata import east_asian_width
 from hexdag_lab.core.base.wording import counted, shortened
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.machine.explain.dry_runs import status_text
+from hexdag_lab.core.machine.explain.outdated import outdated
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.views.model.boxes.data import (
@@ -77,7 +78,7 @@ def run_svg(state: RunState) -> str:
     facts = {name: progress_with_calls(record, calls.get(name)) for name, record in state.nodes.items()}
     facts |= {name: ", ".join(words) for name, words in stage_counts(state).items()}
     title = f"run {state.run}: {status_text(state)}, v{state.version}"
-    return picture_svg(picture, title, facts=facts, banner="Dry run" if state.dry_run else "")
+    return picture_svg(picture, title, facts=facts, stale=outdated(state), banner="Dry run" if state.dry_run else "")
 
 
 def dag_svg(dag: Dag) -> str:
@@ -97,9 +98,16 @@ def _is_too_large(picture: Picture) -> bool:
     return sum(len(box["chips"]) for box in picture["boxes"]) > MAX_CHIPS
 
 
-def picture_svg(picture: Picture, title: str, *, facts: Mapping[str, str] | None = None, banner: str = "") -> str:
+def picture_svg(
+    picture: Picture,
+    title: str,
+    *,
+    facts: Mapping[str, str] | None = None,
+    banner: str = "",
+    stale: Collection[str] = (),
+) -> str:
     """Draw a picture. `facts` has a line for some nodes, by their names, such as the progress of a map."""
-    sheet = _Sheet(picture, facts or {})
+    sheet = _Sheet(picture, facts or {}, stale)
     boxes = [part for box in picture["boxes"] for part in sheet.draw_box(box)]
     lines = [sheet.draw_link(*link) for link in picture["links"]]
     remarks = [f"{head['letter']} {head['title']} clashes with another proposal" for head in picture["clashes"]]
@@ -118,9 +126,12 @@ def picture_svg(picture: Picture, title: str, *, facts: Mapping[str, str] | None
 class _Sheet:
     """Places each box below the earlier boxes of its waves, as static/graph/layout.ts does."""
 
-    def __init__(self, picture: Picture, facts: Mapping[str, str]) -> None:
+    def __init__(self, picture: Picture, facts: Mapping[str, str], stale: Collection[str]) -> None:
         self._picture = picture
         self._facts = facts
+        marks = picture["marks"]
+        in_run = {name: node for node, name in enumerate(picture["names"]) if marks[node] != ChangeMark.WOULD_ADD}
+        self._stale = {in_run[name] for name in stale}
         self._titles = dict(picture["titles"])
         self._letters = dict(picture["letters"])
         self._ports: dict[int, tuple[int, int, int]] = {}  # the left, the right and the height of each node's lines
@@ -139,8 +150,8 @@ class _Sheet:
         needs: Counter[int] = Counter()
         if table := box.get("table"):
             needs[table["waves"][0]] = _label_width(table)
-            for wave, heading in zip(table["waves"], table["columns"], strict=True):
-                needs[wave] += _width(heading) + PADDING
+            for index, wave in enumerate(table["waves"]):
+                needs[wave] += self._column_width(table, index)
         for chip in box["chips"]:
             column = self._picture["columns"][chip["nodes"][0]]
             needs[column] = max(needs[column], max(map(_width, self._lines(chip))) + 30)
@@ -150,6 +161,18 @@ class _Sheet:
             first, last = self._span(box)
             room = sum(self._widths[first : last + 1]) + GAP * (last - first)
             self._widths[last] += max(0, _width(" ".join(_head_texts(head))) + 4 * PADDING - room)
+
+    def _column_width(self, table: BoxTable, index: int) -> int:
+        texts = {self._cell_text(cells[index]) for cells in table["cells"] if cells[index] in self._stale}
+        return max(map(_width, [table["columns"][index], *texts])) + PADDING
+
+    def _cell_text(self, node: int) -> str:
+        sign = self._look(node).sign
+        return f"{sign} stale" if node in self._stale else sign
+
+    def _stale_text(self, nodes: Iterable[int]) -> str:
+        count = len(self._stale.intersection(nodes))
+        return f"{count:,} stale" if count else ""
 
     def _look(self, node: int) -> Look:
         code = self._picture["codes"][node]
@@ -165,9 +188,10 @@ class _Sheet:
         if len(chip["nodes"]) > 1:
             signs = Counter(self._look(each).sign for each in chip["nodes"])
             details = ["  ".join(f"{sign} {count:,}" for sign, count in signs.items()) if len(signs) > 1 else ""]
+            details.append(self._stale_text(chip["nodes"]))
         else:
             facts = "" if mark is ChangeMark.WOULD_ADD else self._facts.get(name, "")
-            details = [facts, shortened(self._picture["notes"][node], MAX_NOTE)]
+            details = [facts, "stale" if node in self._stale else "", shortened(self._picture["notes"][node], MAX_NOTE)]
         return [
             chip.get("label") or self._titles.get(node, name),
             *filter(None, [change, *details, chip.get("byline", ""), chip.get("changed", "")]),
@@ -242,7 +266,7 @@ class _Sheet:
             yield _text(left, top + 14 + ROW * position, table["rows"][row])
         taken = Counter({table["waves"][0]: _label_width(table)})
         for index, (wave, heading) in enumerate(zip(table["waves"], table["columns"], strict=True)):
-            width = _width(heading) + PADDING
+            width = self._column_width(table, index)
             middle = self.lefts[wave] + PADDING + taken[wave] + width // 2
             taken[wave] += width
             yield _text(middle, top + 14, heading, GREY, 'text-anchor="middle"', size=11)
@@ -250,14 +274,15 @@ class _Sheet:
             self._ports |= dict.fromkeys((cells[index] for cells in table["cells"]), port)
             for position, row in enumerate(rows, 1):
                 if (node := table["cells"][row][index]) != NO_NODE:
-                    look = self._look(node)
-                    sign = _text(middle, top + 14 + ROW * position, look.sign, look.colour, 'text-anchor="middle"')
+                    text, colour = self._cell_text(node), self._look(node).colour
+                    sign = _text(middle, top + 14 + ROW * position, text, colour, 'text-anchor="middle"')
                     yield self._named(node, [sign])
         hidden = [cells for row, cells in enumerate(table["cells"]) if row not in rows]
         if hidden:
-            count = sum(node != NO_NODE for cells in hidden for node in cells)
-            more = _text(left, top + 14 + ROW * (len(rows) + 1), f"{len(hidden):,} more", GREY)
-            yield f'<g data-count="{count}">{more}</g>'
+            nodes = [node for cells in hidden for node in cells if node != NO_NODE]
+            text = " · ".join(filter(None, [f"{len(hidden):,} more", self._stale_text(nodes)]))
+            more = _text(left, top + 14 + ROW * (len(rows) + 1), text, GREY)
+            yield f'<g data-count="{len(nodes)}">{more}</g>'
 
     def draw_link(self, up: int, down: int, mark: int) -> str:
         """Return a line between two placed nodes. It passes between the boxes that are in its way."""

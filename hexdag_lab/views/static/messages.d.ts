@@ -695,6 +695,7 @@ export interface BoxHead {
   letter?: string;
   proposal?: string;
   changed?: string;
+  all_changed?: string;
 }
 /**
  * The run that a graph shows.

@@ -2,6 +2,7 @@
 
 import asyncio
 import random
+from functools import reduce
 
 import hexdag_lab as hx
 
@@ -77,6 +78,25 @@ def long_names():
         "決済サービスの過去二十四時間のログをすべて取得して要約する",
     ]
     return hx.Dag.of(node("load"), *(node(name, "load") for name in names), node("تقرير_الحادث_النهائي", *names))
+
+
+def finished_sites(run):
+    """Below `alert`: a table of ten rows, a stack of four, and a box of two chips of which dba has changed one."""
+    apply(run, with_services(hx.Changeset.on(run.dag), "abcdefghij", "alert"), title="Ten sites")
+    fits = [hx.NodeSpec(f"fit_{depth}", fit, params={"depth": depth}).after("alert") for depth in range(4)]
+    apply(run, reduce(hx.Changeset.add_node, fits, hx.Changeset.on(run.dag)), title="Four fits")
+    scan = hx.NodeSpec("scan", pull_logs, params={"service": "graz"}).after("alert")
+    apply(run, hx.Changeset.on(run.dag).add_node(scan).add_node(node("assess", "scan")), title="Audit Graz")
+    run.set_params("scan", {"service": "linz"}, by="dba").vote("dana", "approve")
+    run.wait(60)
+
+
+def set_alert_by_hand(run):
+    """All other nodes become stale."""
+    proposal = run.set_result("alert", 2, by="marie")
+    if not proposal.terminal:
+        proposal.vote("dana", "approve")
+    assert proposal.wait(30) == "APPLIED"
 
 
 def proposing_lab():

@@ -1,5 +1,6 @@
 """What is in each box of a picture."""
 
+from collections import Counter
 from functools import partial
 from xml.etree import ElementTree
 
@@ -81,6 +82,19 @@ def test_a_node_names_the_others_who_have_changed_its_values(run):
     assert "changed by dba · v5" in run_svg(run.feed.state)
     set_value(run, "logs", "sre", service="cart")
     assert changed() == "changed by sre and dba · v6"
+
+
+def test_a_static_picture_marks_or_counts_each_stale_node():
+    def stale_texts():
+        texts = [element.text or "" for element in ElementTree.fromstring(run_svg(run.feed.state)).iter()]
+        return Counter(text for text in texts if "stale" in text)
+
+    with graphs.proposing_lab() as lab:
+        run = lab.start(hx.Dag.of(node("alert")))
+        graphs.finished_sites(run)
+        assert not stale_texts()
+        graphs.set_alert_by_hand(run)
+        assert stale_texts() == {"✓ stale": 24, "2 more · 6 stale": 1, "4 stale": 1, "stale": 2}
 
 
 def test_the_box_of_a_table_counts_the_nodes_that_others_have_changed(run):

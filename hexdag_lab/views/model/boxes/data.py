@@ -35,6 +35,7 @@ class BoxHead(TypedDict):
     letter: NotRequired[str]  # of a proposal that is not applied
     proposal: NotRequired[str]
     changed: NotRequired[str]  # as in `Chip`, for the nodes of its table
+    all_changed: NotRequired[str]  # the same for all its nodes, since a folded box hides its chips
 
 
 class Chip(TypedDict):

@@ -117,8 +117,11 @@ def _box(origin: Origin, members: list[int], nodes: Sequence[DrawnNode], ups: Ma
         box["table"] = table
     if origin.head is not None and _has_frame(members, nodes):
         in_table = set(nodes_in(box))
-        changed = _changed_by(in_table, nodes)
-        box["head"] = {**origin.head, "changed": changed} if changed else origin.head
+        box["head"] = origin.head.copy()
+        if changed := _changed_by(in_table, nodes):
+            box["head"]["changed"] = changed
+        if changed := _changed_by(members, nodes):
+            box["head"]["all_changed"] = changed
         box["chips"] = _chips([number for number in members if number not in in_table], nodes)
     return box
 

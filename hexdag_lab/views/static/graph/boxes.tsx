@@ -3,9 +3,9 @@
 import { useReducer } from "preact/hooks";
 import type { Box, BoxHead, Chip } from "../messages.d.ts";
 import { cellText, HEADING_HEIGHT, heightOf, linesOf, moreRows, ROW_HEIGHT, type ShownTable } from "./content.ts";
-import { stackKey, TABLE_ROWS, type Tile, total, type Wishes, wordsOf } from "./content.ts";
+import { bylineWidth, changesOf, stackKey, TABLE_ROWS, type Tile, total, type Wishes, wordsOf } from "./content.ts";
 import { contentTop, hasFrame, type Placed, type Sheet, spanIn, tableLefts } from "./layout.ts";
-import { count, type Scene } from "./scene.ts";
+import { count, type Scene, staleText } from "./scene.ts";
 import { Sign } from "./states.tsx";
 
 const MORE_ROWS = 50; // for each click
@@ -30,8 +30,15 @@ export type Stage = {
 type Props = { stage: Stage; placed: Placed };
 
 const classes = (...names: (string | false | undefined)[]) => names.filter(Boolean).join(" ");
-const bylineOf = ({ by, version, changed }: BoxHead) =>
-  [by, version > 1 && `v${version}`, changed].filter(Boolean).join(" · ");
+const bylineOf = (head: BoxHead, isFolded: boolean) =>
+  [head.by, head.version > 1 && `v${head.version}`, changesOf(head, isFolded)].filter(Boolean).join(" · ");
+const staleSuffix = (nodes: number) => nodes > 0 && <span class="box-stale">{` · ${staleText(nodes)}`}</span>;
+
+/** Returns "7 succeeded, 1 failed, 4 stale". */
+function statesOf(scene: Scene, group: Box | Chip): string {
+  const states = scene.counts(group).map(([shape, nodes]) => `${count(nodes)} ${shape === "plain" ? "nodes" : shape}`);
+  return [...states, staleText(scene.countStale(group))].filter(Boolean).join(", ");
+}
 
 /** Lets the stage draw this component again by itself. */
 export function usePainter(stage: Stage, part: Box | "waves"): void {
@@ -68,35 +75,40 @@ export function BoxView({ stage, placed }: Props) {
   );
 }
 
-function Head({ stage: { scene, toggle }, placed, head }: Props & { head: BoxHead }) {
+function Head({ stage: { scene, toggle, isList }, placed, head }: Props & { head: BoxHead }) {
   const { box, isFolded } = placed;
   const counts = scene.counts(box);
   const size = total(counts.map(([, nodes]) => nodes));
   const parts = [...(box.table?.rows ?? []), ...box.chips.map((chip) => chip.label ?? scene.title(chip.nodes[0] ?? 0))];
-  const words = counts.map(([shape, nodes]) => `${count(nodes)} ${shape === "plain" ? "nodes" : shape}`).join(", ");
+  const byline = bylineOf(head, isFolded);
+  const subtitle = [byline, isFolded && parts.slice(0, MAX_PARTS).join(", ")].filter(Boolean).join(" · ");
   return (
     <button
       type="button"
       tabIndex={-1}
       class="box-head"
       aria-expanded={head.letter ? undefined : !isFolded}
-      aria-label={[head.letter && `Proposal ${head.letter}`, head.title, bylineOf(head), words]
+      aria-label={[head.letter && `Proposal ${head.letter}`, head.title, byline, statesOf(scene, box)]
         .filter(Boolean)
         .join(", ")}
-      title={head.title}
+      title={`${head.title}\n${subtitle}`.trim()}
       data-count={isFolded ? size : undefined}
       onClick={() => toggle(placed)}
     >
       <span class="box-line">
         {head.letter ? <i class="box-letter">{head.letter}</i> : <Sign shape={isFolded ? "folded" : "open"} />}
         <b dir="auto">{head.title}</b>
-        <small>
-          {isFolded
-            ? [<Sign shape={scene.look(box)} />, `${count(size)} ${size === 1 ? "step" : "steps"}`]
-            : bylineOf(head)}
-        </small>
+        {isFolded ? (
+          <small>
+            <Sign shape={scene.look(box)} />
+            {`${count(size)} ${size === 1 ? "step" : "steps"}`}
+            {staleSuffix(scene.countStale(box))}
+          </small>
+        ) : (
+          <small style={isList ? undefined : { maxWidth: bylineWidth(head, false) }}>{byline}</small>
+        )}
       </span>
-      {isFolded && <small>{[bylineOf(head), parts.slice(0, MAX_PARTS).join(", ")].filter(Boolean).join(" · ")}</small>}
+      {isFolded && <small>{subtitle}</small>}
     </button>
   );
 }
@@ -152,7 +164,7 @@ function Stack({ stage, tile: { chip, hidden }, style }: { stage: Stage; tile: T
   const key = stackKey(scene, chip);
   const rows = wishes.rows.get(key) ?? 0;
   const counts = scene.counts(chip);
-  const words = counts.map(([shape, nodes]) => `${count(nodes)} ${shape === "plain" ? "nodes" : shape}`).join(", ");
+  const words = statesOf(scene, chip);
   const mark = scene.mark(chip.nodes[0] ?? 0);
   const letters = scene.letters.get(chip.nodes[0] ?? 0);
   const leftOut = chip.nodes.filter(stage.isLeftOut).length;
@@ -177,6 +189,7 @@ function Stack({ stage, tile: { chip, hidden }, style }: { stage: Stage; tile: T
       <small>
         {counts.length > 1 ? counts.map(([shape, nodes]) => [<Sign shape={shape} />, count(nodes)]) : names}
       </small>
+      {scene.countStale(chip) > 0 && <small class="box-stale">{staleText(scene.countStale(chip))}</small>}
       {chip.byline && <small>{chip.byline}</small>}
       {chip.changed && <small>{chip.changed}</small>}
     </button>
@@ -223,7 +236,10 @@ function Table({ stage, placed, table }: Props & { table: ShownTable }) {
           data-count={hidden}
           onClick={() => showRows(placed.box.key, Math.max(rows.length, TABLE_ROWS) + MORE_ROWS)}
         >
-          {moreRows(data, rows)}
+          <bdi>
+            {moreRows(data, rows)}
+            {staleSuffix(table.hiddenStale)}
+          </bdi>
         </button>
       )}
     </div>

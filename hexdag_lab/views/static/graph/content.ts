@@ -1,7 +1,7 @@
 // What an open box shows, and how much room that needs. Text is never scaled, so every size follows from a text's width.
 
-import type { Box, BoxTable, Chip } from "../messages.d.ts";
-import { count, type Scene } from "./scene.ts";
+import type { Box, BoxHead, BoxTable, Chip } from "../messages.d.ts";
+import { count, type Scene, staleText } from "./scene.ts";
 
 export const PADDING = 8; // between a frame and what is in it
 export const TITLE_HEIGHT = 26;
@@ -31,7 +31,14 @@ export type Wishes = {
 
 /** A node, or the head of a stack, in which `hidden` nodes are only counted. `y` is from the top of the content. */
 export type Tile = { chip: Chip; node?: number; hidden: number; column: number; y: number; height: number };
-export type ShownTable = { data: BoxTable; rows: number[]; hidden: number; labelWidth: number; widths: number[] };
+export type ShownTable = {
+  data: BoxTable;
+  rows: number[];
+  hidden: number;
+  hiddenStale: number;
+  labelWidth: number;
+  widths: number[];
+};
 export type Content = {
   tiles: Tile[];
   table?: ShownTable;
@@ -53,7 +60,7 @@ export function textWidth(text: string, font = "500 12px"): number {
 }
 
 const smallWidth = (text: string) => textWidth(text, "11px");
-const changedWidth = ({ changed }: { changed?: string }) => (changed ? smallWidth(` · ${changed}`) : 0);
+const suffixWidth = (text?: string) => (text ? smallWidth(` · ${text}`) : 0);
 export const largest = (values: Iterable<number>) => [...values].reduce((a, b) => Math.max(a, b), 0);
 export const total = (values: number[]) => values.reduce((a, b) => a + b, 0);
 export const stackKey = (scene: Scene, chip: Chip) => `stack ${scene.name(chip.nodes[0] ?? 0)}`;
@@ -68,11 +75,21 @@ export function linesOf(scene: Scene, node: number, chip: Chip): Record<"facts" 
 }
 
 /** Returns the width that the head of a box needs, so that its title and its author can be read. */
-export function headWidth({ head }: Box, isFolded: boolean): number {
+export function headWidth(scene: Scene, box: Box, isFolded: boolean): number {
+  const { head } = box;
   if (!head) return 0;
   const title = Math.min(textWidth(head.title, "600 12px"), MAX_TITLE_WIDTH) + 44;
-  const byline = Math.min(smallWidth(`${head.by} · v${head.version}`), MAX_NOTE_WIDTH) + changedWidth(head);
-  return isFolded ? Math.max(title + 70, byline + 44) : title + byline + 8;
+  const byline = bylineWidth(head, isFolded);
+  if (!isFolded) return title + byline + 8;
+  return Math.max(title + 70 + suffixWidth(staleText(scene.countStale(box))), byline + 44);
+}
+
+/** An open box leaves the changes of its chips to them. */
+export const changesOf = (head: BoxHead, isFolded: boolean) => (isFolded ? head.all_changed : head.changed);
+
+export function bylineWidth(head: BoxHead, isFolded: boolean): number {
+  const author = Math.min(smallWidth(`${head.by} · v${head.version}`), MAX_NOTE_WIDTH);
+  return author + suffixWidth(changesOf(head, isFolded));
 }
 
 export function contentOf(scene: Scene, box: Box, wishes: Wishes): Content {
@@ -96,7 +113,7 @@ export function contentOf(scene: Scene, box: Box, wishes: Wishes): Content {
   for (const chip of box.chips) {
     const isStack = chip.nodes.length > 1;
     const nodes = isStack ? shownInStack(scene, chip, wishes) : chip.nodes;
-    if (isStack) add({ chip, hidden: chip.nodes.length - nodes.length }, stackSize(chip));
+    if (isStack) add({ chip, hidden: chip.nodes.length - nodes.length }, stackSize(scene, chip));
     for (const node of nodes) add({ chip, node, hidden: 0 }, nodeSize(scene, node, chip));
   }
   return { tiles, table, widths, height: Math.max(tableHeight, largest(floors.values()) - CHIP_SPACING) };
@@ -138,11 +155,11 @@ function linesFor(words: string[]): number {
   return lines;
 }
 
-function stackSize(chip: Chip): [number, number] {
+function stackSize(scene: Scene, chip: Chip): [number, number] {
   const label = Math.min(textWidth(chip.label ?? ""), 2 * MAX_NAME_WIDTH);
-  const authors = [chip.byline ?? "", chip.changed ?? ""].filter(Boolean);
-  const width = Math.max(label + 22, 116, ...authors.map(smallWidth));
-  return [width + SIGN_WIDTH, CHIP_HEIGHT + (1 + authors.length) * LINE_HEIGHT];
+  const lines = [staleText(scene.countStale(chip)), chip.byline ?? "", chip.changed ?? ""].filter(Boolean);
+  const width = Math.max(label + 22, 116, ...lines.map(smallWidth));
+  return [width + SIGN_WIDTH, CHIP_HEIGHT + (1 + lines.length) * LINE_HEIGHT];
 }
 
 function shownInStack(scene: Scene, chip: Chip, { rows, selected, found }: Wishes): number[] {
@@ -171,18 +188,22 @@ function shownTable(scene: Scene, data: BoxTable, limit: number, { selected, fou
       if (nodesIn(row).some(test)) chosen.add(row);
   }
   const rows = [...chosen].sort((a, b) => a - b);
-  const hidden = total(data.rows.map((_, row) => (chosen.has(row) ? 0 : nodesIn(row).length)));
-  const labels = [data.parameter, ...rows.map((row) => data.rows[row] ?? ""), hidden ? moreRows(data, rows) : ""];
+  const hiddenNodes = data.rows.flatMap((_, row) => (chosen.has(row) ? [] : nodesIn(row)));
+  const hidden = hiddenNodes.length;
+  const hiddenStale = hiddenNodes.filter((node) => scene.stale.has(node)).length;
+  const lastRow = [moreRows(data, rows), staleText(hiddenStale)].filter(Boolean).join(" · ");
+  const labels = [data.parameter, ...rows.map((row) => data.rows[row] ?? ""), hidden ? lastRow : ""];
   const widths = data.columns.map((heading, k) => {
     const texts = rows.map((row) => cellText(scene, data.cells[row]?.[k] ?? -1));
     return Math.max(smallWidth(heading) + 10, ...texts.map((text) => textWidth(text) + 28));
   });
-  return { data, rows, hidden, labelWidth: largest(labels.map((label) => textWidth(label))) + 8, widths };
+  return { data, rows, hidden, hiddenStale, labelWidth: largest(labels.map((label) => textWidth(label))) + 8, widths };
 }
 
 export const moreRows = (data: BoxTable, rows: number[]) => `${count(data.rows.length - rows.length)} more`;
 
 export function cellText(scene: Scene, node: number): string {
-  const words = [scene.labels.get(node), scene.stale.has(node) && "stale", scene.letters.get(node)];
-  return words.filter(Boolean).join(" ");
+  // Without the dot, the value 3 would read as the count "3 stale".
+  const result = [scene.labels.get(node), scene.stale.has(node) && "stale"].filter(Boolean).join(" · ");
+  return [result, scene.letters.get(node)].filter(Boolean).join(" ");
 }

@@ -5,7 +5,7 @@ import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/ho
 import type { Chip, Picture } from "../messages.d.ts";
 import { useSize } from "../review/hooks.ts";
 import { BoxView, type Stage } from "./boxes.tsx";
-import { type Content, contentOf, type Wishes } from "./content.ts";
+import { type Content, contentOf, headWidth, type Wishes } from "./content.ts";
 import { focus, isArrow, reveal, step } from "./focus.ts";
 import { foldRankOf, layOut, type Placed, wantedBoxes } from "./layout.ts";
 import { InnerLines, OuterLines } from "./lines.tsx";
@@ -180,7 +180,9 @@ function useChanges(stage: Stage, view: RefObject<HTMLElement>) {
         const placed = box && sheet.boxes.get(box);
         if (!placed) continue;
         const content = contentOf(scene, box, wishes);
-        const hasGrown = !placed.isFolded && sizeOf(content) !== sizeOf(placed.content);
+        const hasGrown = placed.isFolded
+          ? headWidth(scene, box, true) > placed.width
+          : sizeOf(content) !== sizeOf(placed.content);
         if (hasGrown || foldRankOf(scene, box, wanted.has(box)) !== placed.foldRank) return again();
         placed.content = content;
         painters.get(box)?.();

@@ -52,7 +52,7 @@ export function layOut(scene: Scene, wishes: Wishes, room: Room, isList: boolean
     return { box, content, first, last, isFolded, foldRank, x: 0, y: 0, width: 0, height: 0 };
   });
   for (;;) {
-    const sheet = place(boxes, scene.picture.waves.length);
+    const sheet = place(scene, boxes);
     const listHeight = total(boxes.map((each) => each.height + 3 * SPACING));
     const isInTheWay = ({ first, last }: Placed) => {
       if (isList) return listHeight > room.height;
@@ -67,8 +67,8 @@ export function layOut(scene: Scene, wishes: Wishes, room: Room, isList: boolean
 }
 
 /** Each box goes below the earlier boxes of its waves, so a new one moves no other past another. */
-function place(boxes: Placed[], columnCount: number): Sheet {
-  const widths = Array.from({ length: columnCount }, () => MIN_COLUMN);
+function place(scene: Scene, boxes: Placed[]): Sheet {
+  const widths = scene.picture.waves.map(() => MIN_COLUMN);
   for (const each of boxes.filter(({ isFolded }) => !isFolded)) {
     for (const [column, width] of each.content.widths) {
       widths[column] = Math.max(widths[column] ?? 0, width + total(insets(each, column)));
@@ -76,7 +76,7 @@ function place(boxes: Placed[], columnCount: number): Sheet {
   }
   const framed = boxes.filter(({ box }) => box.head).sort((a, b) => a.last - a.first - (b.last - b.first));
   for (const { box, first, last, isFolded } of framed) {
-    const lack = headWidth(box, isFolded) - total(widths.slice(first, last + 1)) - GAP * (last - first);
+    const lack = headWidth(scene, box, isFolded) - total(widths.slice(first, last + 1)) - GAP * (last - first);
     const share = Math.ceil(Math.max(0, lack) / (last - first + 1));
     for (let column = first; column <= last; column++) widths[column] = (widths[column] ?? 0) + share;
   }

@@ -8,6 +8,7 @@ type Progress = { done: number; failed: number; total: number };
 type Group = Box | Chip | number;
 
 export const count = (value: number) => value.toLocaleString("en");
+export const staleText = (nodes: number) => (nodes ? `${count(nodes)} stale` : "");
 
 export class Scene {
   readonly boxOf: Box[] = [];
@@ -25,6 +26,7 @@ export class Scene {
   readonly chipOf: Chip[] = [];
   private readonly calls = new Map<number, string[]>();
   private readonly tallies = new Map<Group, Map<Shape, number>>();
+  private staleCounts = new Map<Box | Chip, number>();
   private held = new Map<string, string>();
   private stages = new Map<string, string[]>();
 
@@ -63,6 +65,7 @@ export class Scene {
     return BY_URGENCY.flatMap((shape) => (tally?.get(shape) ? [[shape, tally.get(shape)] as [Shape, number]] : []));
   }
 
+  countStale = (group: Box | Chip) => this.staleCounts.get(group) ?? 0;
   has = (group: Group, shape: Shape) => Boolean(this.tallies.get(group)?.get(shape));
   look = (group: Group): Shape => BY_URGENCY.find((shape) => this.has(group, shape)) ?? "plain";
 
@@ -111,6 +114,10 @@ export class Scene {
   takeLabels({ labels, stale, calls = {} }: LabelsMessage): void {
     const wereStale = this.stale;
     this.stale = new Set(this.known(stale));
+    this.staleCounts = new Map();
+    for (const group of [...this.stale].flatMap((node) => [this.boxOf[node], this.chipOf[node]])) {
+      if (group) this.staleCounts.set(group, this.countStale(group) + 1);
+    }
     for (const [name, text] of Object.entries(labels)) this.labels.set(this.numbers.get(name) ?? -1, text);
     for (const [name, words] of Object.entries(calls)) this.calls.set(this.numbers.get(name) ?? -1, words);
     this.touch([...wereStale, ...this.stale, ...this.known([...Object.keys(labels), ...Object.keys(calls)])]);
