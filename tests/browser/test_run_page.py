@@ -280,6 +280,46 @@ def test_a_cell_has_its_buttons_in_sight_and_opens_the_review_of_new_code_in_pla
     assert pages.errors == []
 
 
+PLAN_AND_RIVALS = """
+import hexdag_lab as hx
+from tests.views.boxes.graphs import node
+from tests.views.plans import alert, new_lab, root_cause
+lab = new_lab()
+for name in ("east", "north", "planner", "researcher", "security", "south", "west", "writer"):
+    lab.add_agent(hx.Agent(name, trust=0.5))
+for name in ("dana", "marco"):
+    lab.add_agent(hx.HumanAgent(name))
+goal = "Find out why the checkout of all shops is slow"
+run = lab.start(hx.Dag.of(alert, root_cause), policy=hx.Majority(), goal=goal, done_when=lambda results: False)
+change = hx.Changeset.on(run.dag)
+for name in ("cart", "mail", "stock", "search", "login", "pay"):
+    change = change.add_node(node(name, "alert"))
+run.propose(change, by="planner", title="Six steps", reason="Look at each service")
+for depth, agent in ((3, "east"), (5, "west")):
+    run.set_params("root_cause", {"depth": depth}, by=agent, title=f"Depth {depth}", reason="Look deeper")
+run
+"""
+
+
+def test_a_review_in_a_cell_of_a_laptop_shows_the_graph_the_first_steps_and_the_buttons(open_notebook, pages) -> None:
+    page = open_notebook(f"import sys; sys.path.insert(0, {str(Path(__file__).parents[2])!r})", PLAN_AND_RIVALS)
+    page.set_viewport_size(LAPTOP["viewport"])
+    page.get_by_role("tab", name="File Browser").click()  # a wide cell has the bar of the vote above its buttons
+    run_cell(page, 0)
+    run_cell(page, 1)
+    cell = page.locator(".jp-Cell").nth(1).locator(".hexdag-workbench")
+    cell.get_by_role("article", name="Six steps").wait_for(timeout=90_000)
+    for title, parts in (("Six steps", [".stack:not(.beside)"]), ("Depth 3", [".stack:not(.beside)", ".rival"])):
+        cell.get_by_role("article", name=title).get_by_role("button", name="Review").click()
+        expect(cell.locator(".review [data-node]").first).to_be_visible()
+        cell.evaluate("(cell) => cell.scrollIntoView()")
+        for part in parts:
+            expect(cell.locator(f"{part} [data-step]").first).to_be_in_viewport(ratio=1)
+        expect(cell.get_by_role("button", name="Approve")).to_be_in_viewport(ratio=1)
+        click(cell, "← Back to the run")
+    assert pages.errors == []
+
+
 @contextmanager
 def small_run_with_plans():
     """Two nodes, and four proposals of five branches each."""

@@ -212,10 +212,10 @@ function Rival({ of: { card, why }, open }: { of: RivalData; open: ReturnType<To
       <p>
         <b>{card.heading}</b> {card.reason && <q>{card.reason}</q>}
       </p>
+      <Change card={card} />
       <p class="only-one">
         <b>Only one can pass:</b> {why}.
       </p>
-      <Change card={card} />
       <Votes card={card} />
       {open && <Link act={open}>Review {card.letter} instead</Link>}
     </section>

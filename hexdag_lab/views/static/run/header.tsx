@@ -19,12 +19,14 @@ type Props = {
   /** Shows the graph, and opens its search. */
   find?: (text: string) => void;
   showHealth?: () => void;
+  /** The link out of a review. It stands in place of the run's figures, so that the review has more room. */
+  back?: ComponentChildren;
 };
 
 export const mayChange = (run: RunHead, me: Viewer) =>
   Boolean(me.name) && !run.is_observer && !run.past && !run.finished;
 
-export function Header({ run, nav, me, bench, children, find = (text) => bench.find(text), showHealth }: Props) {
+export function Header({ run, nav, me, bench, children, find = (text) => bench.find(text), showHealth, back }: Props) {
   const [said, say] = useState("");
   useClock(Boolean(run.queue));
   const send = (action: Parameters<Acts>[0]) => async () => say(await bench.acts(action));
@@ -51,7 +53,7 @@ export function Header({ run, nav, me, bench, children, find = (text) => bench.f
         {run.chips.map(({ text, tone, search }) => (
           <Chip key={text} tone={tone} text={text} title="Find them" onClick={() => find(search)} />
         ))}
-        <span class="facts">{factsOf(run, hasTools).map((fact, k) => [k > 0 && " · ", fact])}</span>
+        {back ?? <span class="facts">{factsOf(run, hasTools).map((fact, k) => [k > 0 && " · ", fact])}</span>}
       </div>
       <div class="acts">
         {children}

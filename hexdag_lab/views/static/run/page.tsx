@@ -64,9 +64,10 @@ export function RunPage({ bench, parts, graph, Frame = "main" }: PageProps) {
   const form = isAdding && changes && choices && (
     <AddStep key="form" choices={choices} selected={node?.node ?? ""} acts={changes} close={() => setAdding(false)} />
   );
+  const back = reviewed ? <Link act={() => review("")}>← Back to the run</Link> : undefined;
   return (
     <Frame class={fits ? "run of-graph fits" : "run of-graph"} data-tab={shown}>
-      <Header run={run} nav={parts.nav} me={me} bench={bench} find={find}>
+      <Header run={run} nav={parts.nav} me={me} bench={bench} find={find} back={back}>
         <Tabs names={tabs.map((name) => [name])} open={tab} pick={pick} label="Views of the run" />
       </Header>
       {!reviewed && (members.length > 0 || changes) && (
@@ -117,16 +118,6 @@ type ReviewProps = Pick<PageProps, "bench" | "parts"> & { id: string; review: (i
 function ReviewInCell({ bench, parts, id, review }: ReviewProps) {
   const { acts } = controlsOf({ bench, parts });
   const data = parts.place?.["proposal"] === id ? parts.review : undefined;
-  return (
-    <>
-      <p class="back">
-        <Link act={() => review("")}>← Back to the run</Link>
-      </p>
-      {data ? (
-        <Review data={data} acts={acts} go={({ proposal = "" }) => review(proposal)} pages={["Review"]} />
-      ) : (
-        <Empty>Loading …</Empty>
-      )}
-    </>
-  );
+  if (!data) return <Empty>Loading …</Empty>;
+  return <Review data={data} acts={acts} go={({ proposal = "" }) => review(proposal)} pages={["Review"]} />;
 }
