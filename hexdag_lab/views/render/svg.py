@@ -274,7 +274,8 @@ class _Sheet:
             self._ports |= dict.fromkeys((cells[index] for cells in table["cells"]), port)
             for position, row in enumerate(rows, 1):
                 if (node := table["cells"][row][index]) != NO_NODE:
-                    text, colour = self._cell_text(node), self._look(node).colour
+                    text = self._cell_text(node)
+                    colour = AMBER if node in self._stale else self._look(node).colour
                     sign = _text(middle, top + 14 + ROW * position, text, colour, 'text-anchor="middle"')
                     yield self._named(node, [sign])
         hidden = [cells for row, cells in enumerate(table["cells"]) if row not in rows]
