@@ -79,7 +79,7 @@ function plugin() {
   };
 }
 
-/** Finds the cards that are new since the last state and that the user can decide, and counts runs and those cards. */
+/** Finds the cards that are new since the last state and that wait for the user, and counts runs and those cards. */
 class News {
   constructor() {
     this.labs = [];
@@ -89,7 +89,7 @@ class News {
 
   take(state) {
     this.labs = state.labs;
-    const cards = state.labs.flatMap(lab => lab.inbox).filter(card => card.may_decide);
+    const cards = state.labs.flatMap(lab => lab.inbox).filter(card => card.is_due ?? card.may_decide);
     const fresh = joined(cards).filter(card => this.seen !== null && !this.seen.has(keyOf(card)));
     this.seen = new Set(cards.map(keyOf));
     this.running = state.labs.flatMap(lab => lab.runs).filter(run => run.led && run.status === 'RUNNING').length;
