@@ -147,11 +147,11 @@ def test_each_way_to_fail_has_its_outcome_and_the_agent_is_absent(
 @pytest.mark.slow
 @pytest.mark.parametrize("status", [429, 503])
 def test_a_rate_limit_or_overload_is_waited_out(room: Room, serve: Serve, status: int) -> None:
-    endpoint = serve(in_turn(Misbehaviour(status=status, retry_after=0.3), APPROVES))
+    endpoint = serve(in_turn(Misbehaviour(status=status, retry_after=1), APPROVES))  # the header has whole seconds
     proposal, run = voted(room, reviewer(endpoint.url))
     (call,) = calls(run)
     assert (proposal.state, call.requests) == ("APPLIED", 2)
-    assert call.seconds >= 0.3
+    assert call.seconds >= 1
 
 
 def test_a_used_up_quota_is_not_retried(room: Room, serve: Serve) -> None:
