@@ -19,14 +19,15 @@ type Props = {
   /** Shows the graph, and opens its search. */
   find?: (text: string) => void;
   showHealth?: () => void;
-  /** The link out of a review. It stands in place of the run's figures, so that the review has more room. */
-  back?: ComponentChildren;
+  /** A review in the cell. While it is open, its link back replaces the run's figures, so that it has more room. */
+  review?: { back: ComponentChildren; isOpen: boolean };
 };
 
 export const mayChange = (run: RunHead, me: Viewer) =>
   Boolean(me.name) && !run.is_observer && !run.past && !run.finished;
 
-export function Header({ run, nav, me, bench, children, find = (text) => bench.find(text), showHealth, back }: Props) {
+export function Header(props: Props) {
+  const { run, nav, me, bench, children, find = (text) => bench.find(text), showHealth, review } = props;
   const [said, say] = useState("");
   useClock(Boolean(run.queue));
   const send = (action: Parameters<Acts>[0]) => async () => say(await bench.acts(action));
@@ -53,7 +54,10 @@ export function Header({ run, nav, me, bench, children, find = (text) => bench.f
         {run.chips.map(({ text, tone, search }) => (
           <Chip key={text} tone={tone} text={text} title="Find them" onClick={() => find(search)} />
         ))}
-        {back ?? <span class="facts">{factsOf(run, hasTools).map((fact, k) => [k > 0 && " · ", fact])}</span>}
+        {review?.back}
+        {!review?.isOpen && (
+          <span class="facts">{factsOf(run, hasTools).map((fact, k) => [k > 0 && " · ", fact])}</span>
+        )}
       </div>
       <div class="acts">
         {children}

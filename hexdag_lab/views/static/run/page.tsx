@@ -64,10 +64,12 @@ export function RunPage({ bench, parts, graph, Frame = "main" }: PageProps) {
   const form = isAdding && changes && choices && (
     <AddStep key="form" choices={choices} selected={node?.node ?? ""} acts={changes} close={() => setAdding(false)} />
   );
-  const back = reviewed ? <Link act={() => review("")}>← Back to the run</Link> : undefined;
+  const back = <Link act={() => review("")}>← Back to the run</Link>;
+  const isReviewOpen = decisions.some((card) => card.id === reviewed && isOpen(card));
+  const inReview = reviewed ? { back, isOpen: isReviewOpen } : undefined;
   return (
     <Frame class={fits ? "run of-graph fits" : "run of-graph"} data-tab={shown}>
-      <Header run={run} nav={parts.nav} me={me} bench={bench} find={find} back={back}>
+      <Header run={run} nav={parts.nav} me={me} bench={bench} find={find} review={inReview}>
         <Tabs names={tabs.map((name) => [name])} open={tab} pick={pick} label="Views of the run" />
       </Header>
       {!reviewed && (members.length > 0 || changes) && (
