@@ -54,7 +54,8 @@ TIMELESS = """(main) => {
 
 @pytest.fixture
 def home(tmp_path: Path) -> Path:
-    notebook(tmp_path / "run.ipynb", SHOW)
+    for number in range(len(HOSTS)):  # an autosave of one page would show the next a cell that seems to have run
+        notebook(tmp_path / f"run{number}.ipynb", SHOW)
     return tmp_path
 
 
@@ -66,8 +67,9 @@ def server(home: Path) -> Iterator[JupyterLab]:
 
 def test_it_looks_the_same_at_three_widths_and_decides(home: Path, server: JupyterLab, pages: Pages) -> None:
     seen: dict[str, list[Any]] = {}
-    for host, place in HOSTS.items():
-        page = pages.open(f"{server.address}/{place}/run.ipynb?token=tok", viewport={"width": 1800, "height": 1500})
+    for number, (host, place) in enumerate(HOSTS.items()):
+        address = f"{server.address}/{place}/run{number}.ipynb?token=tok"
+        page = pages.open(address, viewport={"width": 1800, "height": 1500})
         run_first_cell(page)
         seen[host] = [picture(page, width) for width in WIDTHS]
         page.get_by_role("button", name="Review").click()
