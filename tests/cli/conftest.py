@@ -7,7 +7,7 @@ import io
 import os
 import pty
 import re
-import select
+import selectors
 import signal
 import subprocess
 import sys
@@ -126,8 +126,10 @@ class Terminal:
 
     def read(self) -> bool:
         """Read what is there; False once the other end is closed."""
-        if not select.select([self._fd], [], [], 0.1)[0]:
-            return True
+        with selectors.DefaultSelector() as selector:  # `select.select` fails from the 1,024th descriptor on
+            selector.register(self._fd, selectors.EVENT_READ)
+            if not selector.select(0.1):
+                return True
         try:
             data = os.read(self._fd, 65536)
         except OSError:

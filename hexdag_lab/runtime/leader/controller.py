@@ -643,8 +643,15 @@ class Controller:
             batch.replies.append((item, message))
             return
         # An attempt that reports its model calls is told in reply whether to end, and how fast it may call.
+        # The core puts both into its answer, but only this process knows them, so they are added to the report.
         if isinstance(message, ms.CallsReported):
-            message = self._with_closing_and_pace(run, batch.state(run), message)
+            if self._is_winding_down or _is_of_walker(message):
+                message = self._with_closing(run, message)
+            record = batch.state(run).nodes.get(message.node)
+            is_map = record is not None and record.items.total is not None
+            is_real = AttemptKind.of(message.node, message.fence).is_real
+            if is_map or message.report.of_map or message.report.pace or not is_real:
+                message = self._paces.with_reply(message, time.monotonic())
         was_resting = batch.state(run).resting
         batch.apply(run, message, item)
         # A change of the pool's capacity is not sent to resting runs. So tell a run when it wakes, or when it starts.
@@ -659,20 +666,6 @@ class Controller:
         # next leader does not decide that answer again.
         if item.command and isinstance(message, ms.ANSWERS):
             batch.replies.append((item, True))
-
-    def _with_closing_and_pace(self, run: str, state: RunState, report: ms.CallsReported) -> ms.CallsReported:
-        """Add to an attempt's report on its calls whether the attempt should end, and how fast it may call models.
-
-        The core puts both into its answer to the attempt, but only this process knows them.
-        """
-        if self._is_winding_down or _is_of_walker(report):
-            report = self._with_closing(run, report)
-        record = state.nodes.get(report.node)
-        is_map = record is not None and record.items.total is not None
-        is_real = AttemptKind.of(report.node, report.fence).is_real
-        if is_map or report.report.of_map or report.report.pace or not is_real:
-            report = self._paces.with_reply(report, time.monotonic())
-        return report
 
     async def _commit(self, batch: Batch) -> None:
         """Write a batch's events, replies and notices to the store in one commit, if this process still leads.

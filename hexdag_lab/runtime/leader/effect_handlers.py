@@ -137,8 +137,13 @@ class EffectHandlers:
                     await self._pool.withdraw(run, effect.attempts)
                 case ef.Hold():  # takes back those of the attempts that have not begun
                     await self._pool.hold(run, effect.attempts)
-                case ef.Answer():  # to an attempt that waits for the lab
-                    await self._pool.answer(run, await self._checked_answer(effect))
+                # An answer goes to an attempt that waits for the lab. These grants may bring it recorded values.
+                case ef.Answer(content=Grants() as grants) if (
+                    grants.earlier or grants.steps or isinstance(grants.items, CaseLeases)
+                ):
+                    await self._pool.answer(run, effect._replace(content=await self._checked_grants(grants)))
+                case ef.Answer():
+                    await self._pool.answer(run, effect)
                 case ef.Forget():
                     await self._pool.forget(run, effect.attempts)
                 case ef.Discard():  # the blobs of a study that has ended
@@ -148,20 +153,15 @@ class EffectHandlers:
         except Exception:  # a pool may raise anything
             _log.exception("run %s: %s could not be done", run, type(effect).__name__)
 
-    async def _checked_answer(self, answer: ef.Answer) -> ef.Answer:
-        """Check the signatures of the recorded values that an answer brings, because the worker will unpickle them."""
-        grants = answer.content
-        if not isinstance(grants, Grants):
-            return answer
+    async def _checked_grants(self, grants: Grants) -> Grants:
+        """Check the signatures of the recorded values in some grants, because the worker will unpickle them."""
         if grants.earlier:
             earlier_records = [await self._checked_earlier(record) for record in grants.earlier]
-            return answer._replace(content=Grants(earlier=tuple(earlier_records)))
-        if not grants.steps and not isinstance(grants.items, CaseLeases):
-            return answer
+            return Grants(earlier=tuple(earlier_records))
         grants = grants._replace(steps=tuple(map(self._checked_grant, grants.steps)))
         if isinstance(leases := grants.items, CaseLeases):
             grants = grants._replace(items=leases._replace(new=tuple(map(self._checked_case, leases.new))))
-        return answer._replace(content=grants)
+        return grants
 
     def _checked_grant(self, grant: StepGrant) -> StepGrant:
         """A worker unpickles the result of a tool, so that has to carry the lab's key."""
