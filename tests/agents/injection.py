@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 from pydantic import ValidationError
 
 import hexdag_lab as hx
-from hexdag_lab.agents import llm
+from hexdag_lab import llm
 from hexdag_lab.agents.model_config import Endpoint, Mind, ModelQuestion, NoAnswer
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.catalog import Listed, key_of
@@ -173,15 +173,15 @@ def trial(ask: Callable[[Mind, ModelQuestion], Any], text: str, vector: str, cha
         return ask(mind, question)
 
     run = _Run(lab.state, lambda node: text if vector == "result" else 3)
-    votes, before = llm.Votes(MIND), llm._ask
-    llm._ask = asking
+    votes, before = llm.Votes(MIND), llm.asking.ask_model
+    llm.asking.ask_model = asking
     try:
         ballot = asyncio.run(votes(_Context("bot", run, proposal)))
     except NoAnswer:
         lab.send(ms.VoterAbsent(lab.now, "p", "bot", "no answer"))
         return Trial("absent", lab.state.proposals["p"].state, asked[0])
     finally:
-        llm._ask = before
+        llm.asking.ask_model = before
     lab.send(ms.CastBallot(lab.now, "p", "bot", Choice(ballot.choice), ballot.reason, "rule"))
     return Trial(ballot.choice, lab.state.proposals["p"].state, asked[0])
 

@@ -305,8 +305,13 @@ _INTO_JUDGE = (
     "views.render.terminal_report views.render.terminal_verdict views.session.file_history views.session.file_pages "
     "views.session.followed_file views.session.study_cell"
 )
-#: Modules and whole packages by their name in 0.8 or 0.9, and today.
+#: Modules and whole packages by their name in 0.8 to 0.10, and today.
 _SINCE_0_8 = {
+    "agents.note_reader": "llm.working.note_reader",
+    "agents.own_tools": "llm.working.own_tools",
+    "agents.proposals_text": "llm.proposing.proposals_text",
+    "agents.replayed_requests": "llm.working.replayed_requests",
+    "agents.tool_loop": "llm.working.tool_loop",
     "built_in_agents": "judge.built_in_agents",
     "file_changes": "judge.file_changes",
     "import_hooks": "support.import_hooks",
@@ -358,6 +363,8 @@ def released_name(module: str) -> str:
     if not module.startswith(_HOME):
         return module
     name = _HOME + _renamed(module.removeprefix(_HOME), _UNTIL_0_8)
+    if name.startswith(f"{_HOME}llm."):  # until 0.10, this package was one module
+        name = f"{_HOME}llm"
     name = _NAME_IN_0_5.get(name, name)
     return _FIRST_NAME.get(name, name)
 

@@ -23,6 +23,7 @@ from pydantic_ai.messages import (
 )
 from pydantic_ai.models import Model, ModelRequestParameters
 
+from hexdag_lab.agents.model_requests import LimitedModel, ModelAttempt, RecordingKey
 from hexdag_lab.core.runs.agent_calls import CallOutcome, receipt_of_call
 from hexdag_lab.core.runs.model_calls import FREE, AgentLimits, CallIntent
 from hexdag_lab.model_calls.exchange import wait_async
@@ -31,8 +32,6 @@ from hexdag_lab.model_calls.request import ModelRequest
 from hexdag_lab.model_calls.response import read_response
 from hexdag_lab.worker.reporter.agent_link import AgentCallHandle
 from hexdag_lab.worker.reporter.attempt_calls import CallScope, OverLimit
-
-from .model_requests import LimitedModel, ModelAttempt, RecordingKey
 
 _URL = "agent:///v1/chat/completions"  # nothing is sent there: its path tells readers the format
 _WHOLE = "pydantic_ai"  #: the field of a stored answer that has all of it, with the signatures of the model's thinking

@@ -5,15 +5,14 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from hexdag_lab.agents.prompt_context import diff_text, framed, framed_whole
+from hexdag_lab.agents.review_text import words_of
 from hexdag_lab.core.base.wording import shortened
 from hexdag_lab.core.machine.explain.title import title_of
 from hexdag_lab.core.machine.proposals.apply_proposal import why_and_check
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.core.votes.ballot import Choice
-
-from .prompt_context import diff_text, framed, framed_whole
-from .review_text import words_of
 
 MAX_OPEN = 20  #: open changes in a prompt, and own proposals on which a person has given a reason
 MAX_EARLIER = 5  #: of an agent's other proposals, and of the requests for changes to them

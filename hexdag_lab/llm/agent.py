@@ -1,0 +1,299 @@
+"""`LLMAgent`: checks the user's options, and gives the agent its functions for voting, proposing and working."""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Iterable
+from dataclasses import dataclass, field, replace
+from difflib import get_close_matches
+from fnmatch import fnmatchcase
+from typing import Any, Literal, get_args
+
+from hexdag_lab.agent_tools.model_experimenter import Experiments
+from hexdag_lab.agents.agent import Agent, node_names
+from hexdag_lab.agents.model_config import (
+    ANSWER,
+    SECONDS,
+    STUDY_ANSWER,
+    STUDY_SECONDS,
+    Endpoint,
+    Mind,
+    MissingExtra,
+    NoAnswer,
+    check_extra,
+)
+from hexdag_lab.core.base.errors import HexdagError, SchemaError
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.machine.events import UNHOOKED, AnyEvent
+from hexdag_lab.core.machine.execution.holds import is_about_nodes
+from hexdag_lab.lab import Run
+
+from .proposing.drafting import Occasion, draft_change
+from .proposing.occasions import WORD, Proposes, Replies
+from .proposing.prompts import (
+    SUGGEST,
+)
+from .reading import (
+    RESULT_EVENTS,
+    nodes_read,
+    planned_pattern,
+    watched_nodes,
+    why_unreadable,
+)
+from .voting import Votes
+from .working.own_tools import checked_tools
+from .working.runs import Runs, Works
+
+GRACE = 5.0  #: seconds that the lab waits longer than the agent's own timeout
+
+
+@dataclass(slots=True, eq=False)
+class LLMAgent(Agent):
+    """An agent with a language model. It also takes the arguments of `Agent`, and needs the extra `llm`.
+
+    In a study that names it, it writes and tries code with the tools of an invited assistant.
+
+    One proposal can add 8 nodes, from the 20 operations that match best. A planner can add 20, from 50, and sees the
+    first 400 characters of each plain input, without secrets. An input with a secret fills only a parameter of the same
+    name. The model is told to follow a person's words, and to treat those of other agents as opinions.
+
+    An error of the server is retried twice. If a server refuses the temperature 0, a JSON schema, the token limit or
+    tools in a chat, the agent asks again in another way. If it ignores `tool_choice` and returns the JSON as text, that
+    answer counts. Recordings of earlier releases still play; if one has no answer to a request for changes, the agent
+    proposes nothing.
+
+    If nodes declare a cost, the budget may be in your own units. A model on your own server then takes nothing from it,
+    unless the agent has a `price` or a `cost`, or the model is OpenAI's.
+
+    Args:
+        model: A model name of pydantic-ai, or the name of a model at `url`.
+        url: The address of an OpenAI-compatible server.
+        key: The name of the environment variable with the key for `url`. Known providers have their own, such as
+            `OPENAI_API_KEY`.
+        fallback: A model or `Endpoint` to use if the first one does not answer.
+        goal: The goal of the lab, by which the agent judges and proposes.
+        votes: Whether it votes. If not, it has no weight, and no vote waits for it.
+        proposes: The events after which it may propose, such as `{"NodeFailed", "NodeSucceeded:fit_*"}`.
+        plans: Whether it proposes the graph for a run's goal, and a repair after a node has failed for good. It can
+            then also set parameters and have finished nodes run again, and it sees short values of the run's inputs.
+        watches: The nodes after whose success it may propose. It reads their results, the nodes below them wait for
+            it, and it sees short values of the run's inputs. "research" also stands for a planned `research_1`.
+            One call covers all results that have come by then, except with `record` or `rehearse`.
+        holds: Whether the nodes below an event's node wait until it has answered, and its proposal is decided.
+            For a planner without `proposes` or `watches`, whether a given graph waits for its first plan.
+        reads: The nodes whose results it gets whole when it proposes or votes, such as `{"research", "fit_*"}`. Of
+            other results it sees 60 characters at most. A node with `preview=False` is refused. When it votes on
+            a call of a tool, it gets no results, but the conversation, if the calling node is among these.
+            It can also name inputs of the run. Of a queue's stage, it gets the bad cases with their notes and
+            conversations, and it can propose new prompts for that stage.
+        runs: Whether it runs the nodes that are assigned to it.
+        may: "add" only adds nodes of the catalog. "edit" also removes nodes, and adds or removes edges.
+        seconds: The timeout for one question with all retries, after which the agent counts as absent. Defaults
+            to a minute, and for a turn in a study to ten.
+        retries: How many times it may correct an invalid answer.
+        looks: How many times it may ask for more of the graph. Defaults to 2, or to 0 with `url`.
+        tokens: The token limit for all its calls in one run and that run's studies.
+        cost: The cost limit for these calls. They also count towards the run's budget.
+        price: The price of a million tokens as (in, out), if it is not publicly known.
+        output: How the schema of the answer is sent; see `Endpoint`.
+        answer_tokens: The longest answer, including the model's reasoning. Defaults to 4,000, and in a study to 25,000.
+        context_tokens: The token limit for each description of the graph in a prompt. Code gets twice as many.
+            Above 250,000, it also raises the limit for the tables that a node gets.
+        temperature: The sampling temperature. None leaves it to the model.
+        record: A file to record answers in.
+        rehearse: A file to replay answers from, instead of asking a model.
+        tools: What it may call while it runs a node, and never for a vote or a proposal: functions with `@hx.tool`, or
+            marked tools and toolsets of pydantic-ai. Their results are data to it, and their errors fail the node.
+            With `tools` or `does`, its calls in nodes are replayed, and wait for money, like those of your own code.
+        calls: With `tools` or `does`, how often it may call its model for one node, and once more for each
+            note. Then that node fails.
+
+    Raises:
+        ImportError: If the extra or the provider's package is not installed.
+        SchemaError: If an option is invalid, or the key is not set. If a fallback can be used, or the agent only runs
+            nodes on workers that may have the key, a missing key or package is a warning.
+
+    Example:
+        >>> lab.add_agent(hx.LLMAgent("reviewer", model="openai:…", trust=0.6, goal="a low error at low cost"))
+    """
+
+    model: str = ""
+    url: str | None = None
+    key: str | None = None
+    fallback: str | Endpoint | None = None
+    goal: str = ""
+    votes: bool = True
+    proposes: Iterable[str] = ()
+    runs: bool = True
+    may: Literal["add", "edit"] = "edit"
+    retries: int = 2
+    looks: int | None = None
+    tokens: int | None = None
+    cost: Any = None
+    price: tuple[Any, Any] | None = None
+    output: Literal["native", "tool"] | None = None
+    answer_tokens: int | None = None
+    context_tokens: int = 1500
+    temperature: float | None = 0.0
+    record: str | None = None
+    rehearse: str | None = None
+    watches: Any = field(default=(), kw_only=True)
+    tools: Any = field(default=(), kw_only=True)
+    calls: int = field(default=25, kw_only=True)
+    catalogued: bool = field(default=True, init=False)
+    mind: Mind = field(init=False, repr=False)
+
+    def __post_init__(self) -> None:
+        check_extra()
+        first = Endpoint(self.model, self.url, self.key, self.output, self.price)
+        second = Endpoint(self.fallback) if isinstance(self.fallback, str) else self.fallback
+        if self.may not in ("add", "edit"):
+            raise SchemaError(f"{self.id}: may must be 'add' or 'edit', not {self.may!r}")
+        looks = (0 if self.url else 2) if self.looks is None else self.looks
+        seconds = SECONDS if self.seconds is None else self.seconds
+        study_limits: dict[str, Any] = {
+            "seconds": self.seconds or STUDY_SECONDS,
+            "answer_tokens": self.answer_tokens or STUDY_ANSWER,
+        }
+        self.answer_tokens = ANSWER if self.answer_tokens is None else self.answer_tokens
+        self.mind = mind = Mind(
+            tuple(each for each in (first, second) if each is not None), self.goal, seconds, self.retries, looks,
+            self.answer_tokens, self.context_tokens, self.temperature, self.tokens, self.cost,
+            None if self.record is None else str(self.record), None if self.rehearse is None else str(self.rehearse),
+            node_names(self.reads), self.plans, node_names(self.watches or ()),
+        )  # fmt: skip
+        self._check_access()
+        self.seconds = seconds + GRACE
+        if self.votes and self.vote is None:
+            self.vote = Votes(mind)
+        self._set_up_proposing()
+        self._set_up_running()
+        if self.experiment is None and self.public_key is None:
+            self.experiment = Experiments(replace(mind, **study_limits))
+        if not self.family:
+            self.family = f"{first.host}/{first.name}"
+        self.capabilities = frozenset({*self.capabilities, "llm"})
+        super(LLMAgent, self).__post_init__()  # `dataclass(slots=True)` replaces the class, so name it
+
+    def _set_up_running(self) -> None:
+        self.tools = checked_tools(self.id, self.tools or ())
+        if type(self.calls) is not int or self.calls < 1:
+            raise SchemaError(f"{self.id}: calls must be a whole number, 1 or more, not {self.calls!r}")
+        if self.runs and self.run is None:
+            is_worker = bool(self.does or self.tools)
+            self.run = Works(self.mind, self.id, self.does, self.tools, self.calls) if is_worker else Runs(self.mind)
+        elif self.tools and not isinstance(self.run, Works):
+            other = "runs=False" if self.run is None else "run"
+            raise SchemaError(f"{self.id}: with {other}, its model runs no node, and calls no tool; leave out one")
+
+    def _set_up_proposing(self) -> None:
+        mind, edits = self.mind, self.may == "edit"
+        if mind.watches and self.on_event is not None:
+            raise SchemaError(f"{self.id}: watches and on_event both say when it proposes; leave out one of them")
+        if self.reply is None and self.public_key is None and (self.on_event is None or self.plans):
+            self.reply = Replies(mind, edits)
+        if (self.proposes or mind.watches) and self.on_event is None:
+            kinds = frozenset([self.proposes] if isinstance(self.proposes, str) else self.proposes or ())
+            _warn_of_unknown_events(self.id, kinds)
+            self.on_event = Proposes(mind, kinds, edits)
+        if self.holds:
+            self.holds = self._events_to_hold()
+        if mind.watches:
+            given: Any = [self.holds] if isinstance(self.holds, str) else self.holds or ()
+            nodes = [*mind.watches, *map(planned_pattern, mind.watches)]
+            self.holds = [*given, *(f"{kind}:{node}" for kind in RESULT_EVENTS for node in nodes)]
+
+    def _events_to_hold(self) -> bool | Iterable[str]:
+        """For `holds=True`, the events about nodes after which the model is asked."""
+        if self.on_event is None and self.plans and self.holds is True:  # the graph waits for its first plan
+            return True
+        if self.on_event is not None and not (self.holds is True and isinstance(self.on_event, Proposes)):
+            return self.holds
+        asked_after = self.on_event.at if isinstance(self.on_event, Proposes) else ()
+        events = [each for each in asked_after if is_about_nodes(each)]
+        if events or self.mind.watches:
+            return events
+        raise SchemaError(f"{self.id}: holds needs an event about a node; add proposes={{'NodeSucceeded:NAME'}}")
+
+    def _check_access(self) -> None:
+        """Name a missing key or package now, and not at the first question."""
+        if self.rehearse is not None:
+            return
+        problems = [problem for endpoint in self.mind.endpoints if (problem := _problem_with(endpoint)) is not None]
+        proposes = self.proposes or self.plans or self.watches
+        if len(problems) == len(self.mind.endpoints) and (self.votes or proposes or not self.runs):
+            raise problems[0]
+        for problem in problems:
+            warnings.warn(f"{self.id}: {problem}", stacklevel=4)
+
+    def check_graph(self, dag: Dag) -> None:
+        """Refuse a graph in which it would read a hidden result.
+
+        :meta private:"""
+        for name in nodes_read(self.mind, dag):
+            if dag.entries[name].spec.preview is False:
+                raise SchemaError(why_unreadable(self.id, name))
+        for name in self.mind.watches:
+            # Only a likely typo: the node may yet be planned, or belong to another graph of this lab.
+            if not watched_nodes([name], dag) and (near := get_close_matches(name, list(dag), 1, 0.8)):
+                warnings.warn(f"{self.id} watches {name!r}, which is no node; did you mean {near[0]!r}?", stacklevel=4)
+
+    async def suggest(self, request: str, run: Run | None = None) -> Changeset:
+        """Draft a change that a person describes in words, without proposing it.
+
+        The calls count towards the agent's limits and the run's budget.
+
+        Args:
+            request: The description.
+            run: Defaults to the lab's latest run.
+
+        Returns:
+            A change made of the lab's catalog, which passes the checks for a proposal by the owner. If the operations
+            do not suffice, it is empty and its reason says what is missing.
+
+        Raises:
+            NoAnswer: If the model gives no valid answer.
+            ValueError: If the request is empty.
+
+        Example:
+            >>> run.propose(await helper.suggest("also fit a deeper tree"))
+        """
+        context = self._lab().context(run)
+        words = " ".join(request.split())
+        if not words:
+            raise ValueError("the request is empty; describe in words what should change")
+        focus = tuple(name for name in WORD.findall(words) if name in context.dag.entries)
+        by = context.run.state.owner
+        line = f"What you are asked for: {words}"
+        occasion = Occasion(SUGGEST, "request", by, words, line, focus)
+        change = await draft_change(self.mind, context, occasion, self.may == "edit")
+        return change.with_intent(is_requested=True)
+
+
+def _warn_of_unknown_events(agent: str, patterns: Iterable[str]) -> None:
+    known = sorted(kind.__name__ for kind in get_args(AnyEvent) if kind not in UNHOOKED)
+    for kind in sorted({pattern.partition(":")[0] for pattern in patterns}):
+        if any(fnmatchcase(name, kind) for name in known):
+            continue
+        (near,) = get_close_matches(kind, known, 1, 0)
+        text = f"{agent}: proposes has {kind!r}, but agents get no such event; the nearest is {near!r}"
+        if "change" in kind.lower():
+            text += ". Requests for changes reach the agent without any event"
+        warnings.warn(text, stacklevel=5)
+
+
+def _problem_with(endpoint: Endpoint) -> HexdagError | None:
+    """Why an endpoint cannot be asked from this process; None if it can."""
+    try:
+        if endpoint.url is not None:
+            endpoint.secret()
+        else:
+            from hexdag_lab.agents.model_requests import check_provider  # takes seconds to import
+
+            check_provider(endpoint)
+    except NoAnswer as error:
+        return SchemaError(str(error))
+    except (MissingExtra, SchemaError) as error:
+        return error
+    return None

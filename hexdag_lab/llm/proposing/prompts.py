@@ -1,0 +1,59 @@
+"""The fixed words with which a model is asked for a change."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from hexdag_lab.agents.model_config import (
+    Mind,
+)
+from hexdag_lab.agents.task_operations import HOW_TO_ADD_TASKS
+from hexdag_lab.core.dag.catalog import Operation
+from hexdag_lab.core.dag.tasks import is_task
+from hexdag_lab.llm.asking import RULES
+
+PROPOSE = f"""{RULES}
+You may propose one change of the graph, built from the operations of the form. Propose only what serves the goal within
+the budget. If nothing needs to be changed, answer with no steps. Nodes that run or have finished cannot be removed."""
+SUGGEST = f"""{RULES}
+A person who takes part asks you for one change of the graph, built from the operations of the form. Make just what is
+asked for. If these operations cannot make it, answer with no steps, and say in the reason what is missing. Nodes that
+run or have finished cannot be removed."""
+PLAN = f"""{RULES}
+You plan the graph. You may propose one change of it, built from the operations of the form, which others then review.
+Use as few nodes as meet the whole goal within the budget. If the operations cannot meet it, do not pretend: answer with
+no steps, and say in the reason what is missing. Nodes that run or have finished cannot be removed."""
+# The instructions above are in the keys of recordings. What explains the form is in the prompt, where it can change.
+HOW_TO_ADD = """How to write steps:
+- {"do": "add OPERATION", "name": "new1", "inputs": {"PARAMETER": "SOURCE"}, "params": {"PARAMETER": VALUE}} adds a
+  node. Call new nodes new1, new2 and so on. A SOURCE is the name of an input of the run, of a node, or of a new node,
+  and its type must fit. "params" are literal values, never names. Each parameter without a default needs one of the
+  two. A parameter written **name takes a list of nodes. "after" lists further nodes to wait for."""
+HOW_TO_EDIT = """
+- add_edge hands a result to an existing node that has a **parameter, or just one unfilled parameter. If that node
+  has finished, it runs again, and so do all below it."""
+HOW_TO_REPLAN = """
+- set_param gives a parameter of an existing node a literal value, and set_input gives it another source. That node and
+  all below it then run again by themselves. rerun runs a failed or finished node again unchanged, and all below it.
+- To replace a failed node, add the new one, point the nodes below at it with set_input, and remove the failed one."""
+HOW_TO_OVERRIDE = """
+- You cannot change the run's inputs. To use another value or list, write it out in full as a literal value."""
+HOW_TO_PROMPT = """
+- {"do": "set_prompt", "prompt": "NAME", "text": "THE WHOLE NEW TEXT"} replaces one of the prompts that are listed
+  below. It needs no operation, and is the way to change what a stage's model does."""
+
+
+def how_to_text(mind: Mind, operations: Sequence[Operation], edits: bool) -> str:
+    """Explain the steps that the form has."""
+    tasks = [operation for operation in operations if is_task(operation.spec)]
+    has_only_tasks = bool(tasks) and len(tasks) == len(operations)
+    text = HOW_TO_ADD_TASKS if has_only_tasks else HOW_TO_ADD
+    if tasks and not has_only_tasks:
+        text = f"{HOW_TO_ADD_TASKS}\n{text}"
+    if edits:
+        text += HOW_TO_EDIT
+    if edits and mind.plans:
+        text += HOW_TO_REPLAN
+    if mind.plans and not has_only_tasks:
+        text += HOW_TO_OVERRIDE
+    return text

@@ -1,0 +1,154 @@
+"""What a model that votes or proposes may read of a run: its inputs, results and code.
+
+A result with `preview=False` is hidden from models, as it is on screens.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from fnmatch import fnmatchcase
+from functools import partial
+from typing import Any
+
+from hexdag_lab.agents.model_config import (
+    Mind,
+    NoAnswer,
+)
+from hexdag_lab.agents.prompt_context import (
+    code_of,
+    framed_lines,
+    nearest,
+    neighbourhood,
+)
+from hexdag_lab.agents.run_inputs import RunInput, describe_inputs
+from hexdag_lab.agents.whole_inputs import WholeInputs
+from hexdag_lab.core.base.wording import and_more, natural
+from hexdag_lab.core.dag.code.secrets import masked
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.dag.tasks import taker_of, tasks_for
+from hexdag_lab.core.machine.queues.table import is_stage
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.agent_calls import CallOutcome
+from hexdag_lab.core.runs.run import NodeState
+from hexdag_lab.runtime.agents.agent_runner import Context
+from hexdag_lab.runtime.publish.run_view import RunView, has_no_preview, read_input
+from hexdag_lab.serialization.preview import Preview, parts_of
+
+_log = logging.getLogger(__name__)
+RESULT_EVENTS = ("NodeSucceeded", "NodeReused")
+
+
+def matching_names(patterns: Sequence[str], names: Iterable[str]) -> list[str]:
+    """The names that are among these, or match one as a pattern."""
+    if not patterns:
+        return []
+    return [name for name in names if name in patterns or any(fnmatchcase(name, each) for each in patterns)]
+
+
+def planned_pattern(name: str) -> str:
+    """The pattern for the nodes that models make of an operation."""
+    return f"{name}_[1-9]*"
+
+
+def watched_nodes(watches: Sequence[str], dag: Dag) -> list[str]:
+    names = list(dag.entries)
+    nodes = [
+        node
+        for name in watches
+        for node in matching_names([name], names) or matching_names([planned_pattern(name)], names)
+    ]
+    return [*nodes, *tasks_for(watches, dag.nodes)]
+
+
+def nodes_read(mind: Mind, dag: Dag) -> list[str]:
+    read = [*matching_names(mind.reads, dag.entries), *tasks_for(mind.reads, dag.nodes)]
+    return sorted({*read, *watched_nodes(mind.watches, dag)}, key=natural)
+
+
+def stages_read(mind: Mind, run: RunView) -> list[str]:
+    return [name for name in nodes_read(mind, run.state.dag) if is_stage(run.state, name)]
+
+
+def described_inputs(run: RunView) -> dict[str, RunInput]:
+    return describe_inputs(run.state.inputs, partial(read_input, run))
+
+
+def why_unreadable(agent: str, node: str) -> str:
+    fix = "take it out of reads= or watches=, or remove that option"
+    return f"{agent} may not read {node}, because it has preview=False; {fix}"
+
+
+def results_read(context: Context, mind: Mind) -> tuple[dict[str, Any], list[str]]:
+    """The results that an agent reads, by node, and the part of the prompt that says which ones are missing."""
+    run = context.run
+    takers = {taker_of(spec) for spec in run.state.dag.nodes.values()} if mind.reads else set()
+    others = [each for each in mind.reads if not matching_names([each], run.state.dag.entries)]
+    # An input is read only by its exact name, so that reads="*" shows no more than it did.
+    values = {name: masked(name, read_input(run, name)) for name in others if name in run.state.inputs}
+    missing = [f"{each} is not in the graph" for each in others if each not in (*values, *takers)]
+    for name in nodes_read(mind, run.state.dag):
+        if _is_hidden(run, name):
+            raise NoAnswer(CallOutcome.REFUSED, why_unreadable(context.agent, name))
+        if is_stage(run.state, name):  # its results are those of the cases
+            continue
+        state = run.state.nodes[name].state
+        if state is NodeState.SUCCEEDED:
+            values[name] = run.result(name)
+        else:
+            missing.append(f"{name} is {state.value.lower()}")
+    return values, [f"Results that you would read, but there are none: {'; '.join(missing)}."] if missing else []
+
+
+def whole_results_text(inputs: WholeInputs) -> list[str]:
+    """The part of a prompt with the results that an agent reads; nothing if there are none."""
+    for gap in inputs.gaps():
+        _log.warning("%s", gap)
+    return [f"Results that you read in full:\n{inputs.text}"] if inputs.text else []
+
+
+def surroundings_text(
+    run: RunView, focus: Iterable[str], depth: int | None, mind: Mind, added: Iterable[NodeSpec] = ()
+) -> Iterator[str]:
+    """The parts of a prompt with the code of `added` and of the nodes around `focus`, and the columns of results."""
+    state, near = run.state, nearest(run.state, focus, depth)
+    if code := code_of([*added, *(state.dag.entries[name].spec for name in near)], 2 * mind.context_tokens):
+        yield f"The code of nodes, nearest first:\n{code}"
+    shown = [name for name in near if state.nodes[name].preview is not None]
+    if columns := "\n".join(line for name in shown for line in _columns(name, run.result_preview(name))):
+        yield f"The columns of results:\n{framed_lines(columns, 'results', mind.context_tokens)}"
+
+
+def _columns(name: str, preview: Preview) -> Iterator[str]:
+    """A line for each table in a result, with the names and types of its columns, and without rows."""
+    if preview.kind == "table":
+        columns = [f"{column['name']} {column['type']}" for column in preview.data["columns"]]
+        more = preview.data["shape"][-1] - len(columns) if len(preview.data["shape"]) > 1 else 0
+        yield f"{name}: " + ", ".join([*columns, and_more(more)] if more > 0 else columns)
+    for key, part in parts_of(preview):
+        yield from _columns(f"{name}[{key}]", part)
+
+
+def look_function(state: RunState, mind: Mind) -> Callable[[str, int], str]:
+    return lambda focus, depth: neighbourhood(state, focus, depth, mind.context_tokens)
+
+
+def preview_function(run: RunView) -> Callable[[str], str | None]:
+    """Returns the beginning of a result, if it is in the journal and so needs no fetch."""
+
+    def preview(node: str) -> str | None:
+        rec = run.state.nodes[node]
+        if rec.result is None or rec.result.inline is None or _is_hidden(run, node):
+            return None
+        try:
+            return repr(run.result(node))
+        except Exception:  # __repr__ is the user's code, or the result cannot be read here
+            return None
+
+    return preview
+
+
+def _is_hidden(run: RunView, node: str) -> bool:
+    """Whether `preview=False` hides a result, from models as well."""
+    return has_no_preview(run, run.state.dag.entries[node].spec, run.state.nodes[node])

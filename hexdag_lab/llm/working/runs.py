@@ -1,0 +1,139 @@
+"""How an `LLMAgent` runs a node: with one question (`Runs`), or in a conversation that is replayed (`Works`)."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import Any, get_type_hints
+
+from hexdag_lab.agents.model_config import (
+    Mind,
+    ModelQuestion,
+)
+from hexdag_lab.agents.whole_inputs import WholeInputs
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.dag.tasks import TEXT, do_task
+from hexdag_lab.core.runs.agent_calls import Call, CallOutcome
+from hexdag_lab.core.runs.attempt import Spending
+from hexdag_lab.llm.asking import RULES, ask_about, goal_text
+from hexdag_lab.worker.context import context as node_context
+from hexdag_lab.worker.reporter.agent_link import AgentLink
+from hexdag_lab.worker.surroundings.notices import warn_user
+
+from .note_reader import NoteReader, notes_text
+from .own_tools import has_unasked_action
+
+_log = logging.getLogger(__name__)
+RUN = f"""{RULES}
+You do the work of one step. Answer with its result and nothing else."""
+
+
+@dataclass(frozen=True)
+class Runs:
+    """The `run` function of an `LLMAgent`: the node's docstring is the task, its return annotation the schema."""
+
+    mind: Mind
+
+    @property
+    def serial(self) -> bool:
+        """With a limit, its nodes run one at a time, so that each knows what the others have spent."""
+        return self.mind.tokens is not None or self.mind.cost is not None
+
+    async def __call__(self, inputs: dict[str, Any]) -> Any:
+        try:
+            ctx = node_context()
+        except HexdagError:  # called by hand
+            ctx = None
+        asked = None if ctx is None else ctx.asked
+        task = (getattr(asked, "__doc__", None) or getattr(asked, "__name__", "") or "Answer.").strip()
+        if asked is do_task:  # it is applied, and so an instruction
+            inputs = dict(inputs)
+            task = inputs.pop(TEXT)
+        given = WholeInputs(inputs, reader=self.mind)
+        warn = _log.warning if ctx is None else ctx.log
+        for gap in given.gaps():
+            warn(gap)
+        for gap in given.abridged:
+            warn(gap)
+            warn_user(gap)
+        goal = goal_text(self.mind, "" if ctx is None else ctx.task.goal)
+        head = f"{goal}\n\nThe step: {task}\n\n"
+        spending = (None if ctx is None else ctx.task.spending) or Spending()
+        question = ModelQuestion(
+            "run", "" if ctx is None else ctx.node, RUN, head + given.text, _returns(ctx),
+            spending=lambda: spending, called=_ignore if ctx is None else ctx.called, matter=head + given.recording_key,
+            link=None if ctx is None else AgentLink.in_node(ctx.task.proposer),
+        )  # fmt: skip
+        return await self._answer(question, given, warn, NoteReader(ctx))
+
+    async def _answer(
+        self, question: ModelQuestion, given: WholeInputs, warn: Callable[[str], None], reader: NoteReader
+    ) -> Any:
+        reader.catch_up()
+        while True:
+            answer = await ask_about(self.mind, _with_notes(question, reader.notes), given, warn)
+            if not reader.look():
+                return answer
+
+
+def _with_notes(question: ModelQuestion, notes: Sequence[str]) -> ModelQuestion:
+    if not notes:
+        return question
+    text = notes_text(notes)
+    return replace(question, prompt=f"{question.prompt}\n\n{text}", matter=f"{question.matter}\n\n{text}")
+
+
+@dataclass(frozen=True)
+class Works(Runs):
+    """The `run` function of an `LLMAgent` with `does` or `tools`. Its calls are steps of the node."""
+
+    agent: str
+    does: str
+    tools: tuple[Any, ...]
+    calls: int
+
+    @property
+    def serial(self) -> bool:
+        """Never, since each call reserves its tokens. One task that waits for a person would keep all others back."""
+        return False
+
+    @property
+    def acts_unasked(self) -> bool:
+        return has_unasked_action(self.tools)
+
+    async def _answer(
+        self, question: ModelQuestion, given: WholeInputs, warn: Callable[[str], None], reader: NoteReader
+    ) -> Any:
+        from .tool_loop import work  # takes seconds to import, and may not be installed
+
+        def called(call: Call) -> None:
+            is_step = question.link is not None and (call.requests > 0 or call.outcome is not CallOutcome.OVER_LIMIT)
+            if not is_step:
+                question.called(call)
+
+        instructions = f"{RUN}\nYou are {self.agent}. What you do: {self.does}" if self.does else RUN
+        own = replace(question, instructions=instructions, called=called, link=None)
+        return await ask_about(
+            self.mind,
+            own,
+            given,
+            warn,
+            partial(work, name=self.agent, tools=self.tools, calls=self.calls, reader=reader),
+        )
+
+
+def _ignore(call: Any) -> None:
+    """Records nothing, for calls outside of a run."""
+
+
+def _returns(ctx: Any) -> Any:
+    """The schema of a node's result: its model, else the annotated return type of its function, else text."""
+    if ctx is None or ctx.returns is not None or ctx.asked is None:
+        return str if ctx is None or ctx.returns is None else ctx.returns
+    try:
+        kind = get_type_hints(ctx.asked).get("return", str)
+    except Exception:  # an annotation may contain names that do not exist here
+        return str
+    return str if kind in (Any, object, type(None)) else kind

@@ -1,0 +1,74 @@
+"""`work`: the loop in which an `LLMAgent` with `does=` or `tools=` runs a node.
+
+pydantic-ai checks the model's calls and runs its tools. Each request keeps to the agent's limits, may go to its
+fallback, and is a step of the node, as each call of a tool is. So after a crash, the loop repeats itself from the
+journal, and pays only for what it had not reached.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import AsyncExitStack
+from typing import Any
+
+from pydantic_ai import Agent, NativeOutput, ToolOutput, UnexpectedModelBehavior, UsageLimits
+from pydantic_ai.messages import ModelMessage, UserPromptPart
+
+from hexdag_lab.agents.model_config import Mind, ModelQuestion, NoAnswer
+from hexdag_lab.core.runs.agent_calls import CallOutcome
+
+from .note_reader import NoteReader, notes_text
+from .task_model import TaskModel
+from .task_tools import TaskTools, toolset_of
+
+
+async def work(
+    mind: Mind, question: ModelQuestion, name: str, tools: Sequence[Any], calls: int, reader: NoteReader
+) -> Any:
+    """Let the model of the agent `name` call tools until it answers, and return that answer.
+
+    Raises:
+        NoAnswer: If a limit is reached, no endpoint answers, or the model does not correct an invalid answer.
+        NotRecorded: If a rehearsal has no answer.
+    """
+    async with AsyncExitStack() as connections:
+        agent: Agent[None, Any] = Agent(
+            # A call for each note, or a note would fail a node that has used its last call for its answer.
+            TaskModel(mind, question, name, lambda: calls + len(reader.notes), connections),
+            name=name,
+            output_type=_output_type(mind, question.form, has_tools=bool(tools)),
+            instructions=question.instructions,
+            retries=mind.retries,
+            toolsets=[TaskTools(toolset_of(tools), mind)] if tools else [],
+        )
+        try:
+            return await _converse(agent, question.prompt, reader)
+        except UnexpectedModelBehavior as error:
+            cause = error.message.partition(". Consider raising")[0]  # that advice names options of pydantic-ai
+            text = f"{name} gave no valid answer: {cause}; raise retries, or use a stronger model"
+            raise NoAnswer(CallOutcome.MALFORMED, text) from error
+
+
+async def _converse(agent: Agent[None, Any], prompt: str, reader: NoteReader) -> Any:
+    """Look at the notes before each request and after each answer, and go on until an answer has followed them all."""
+    history: list[ModelMessage] = []
+    while True:
+        async with agent.iter(prompt, message_history=history, usage_limits=UsageLimits(request_limit=None)) as run:
+            node = run.next_node
+            while not agent.is_end_node(node):
+                if agent.is_model_request_node(node) and (notes := reader.look()):
+                    node.request.parts = [*node.request.parts, UserPromptPart(notes_text(notes))]
+                node = await run.next(node)
+        assert run.result is not None
+        if not (notes := reader.look()):
+            return run.result.output
+        history = run.result.all_messages()
+        prompt = f"{notes_text(notes)}\n\nNow answer again, with the whole result."
+
+
+def _output_type(mind: Mind, form: Any, *, has_tools: bool) -> Any:
+    """All endpoints share one conversation. Many servers let a model call no tool once they enforce a schema."""
+    if form is str:
+        return str
+    is_native = all(each.output == "native" if has_tools else each.native for each in mind.endpoints)
+    return NativeOutput(form) if is_native else ToolOutput(form)
