@@ -1,4 +1,4 @@
-"""The proposals that a release has recorded still play, although a recording's key holds that release's prompt.
+"""The answers that a release has recorded still play, although a recording's key holds that release's prompt.
 
 After a release, `python -m tests.agents.test_released_tapes COMMIT` records them with its code. Never record one again.
 """
@@ -12,6 +12,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.testing.endpoint import ScriptedEndpoint, in_turn
 from tests.agents.conftest import NEEDS_MODELS, calls
+from tests.agents.recorded_teams import TEAMS
 from tests.runtime.kit import open_gate, pass_gate, until
 
 pytestmark = NEEDS_MODELS
@@ -57,7 +58,12 @@ def play(case, folder, **model):
         return dict(run.wait(60)), calls(run)
 
 
-@pytest.mark.parametrize("tape", sorted(TAPES.glob("*/*.jsonl")), ids=lambda tape: f"{tape.parent.name}-{tape.stem}")
+def tapes_of(cases):
+    tapes = [tape for tape in sorted(TAPES.glob("*/*.jsonl")) if tape.stem in cases]
+    return pytest.mark.parametrize("tape", tapes, ids=lambda tape: f"{tape.parent.name}-{tape.stem}")
+
+
+@tapes_of(CASES)
 def test_a_recorded_proposal_is_made_again_without_a_model(tape, serve, tmp_path):
     endpoint = serve("not asked")
     results, (call,) = play(tape.stem, tmp_path, url=endpoint.url, rehearse=tape)
@@ -66,12 +72,27 @@ def test_a_recorded_proposal_is_made_again_without_a_model(tape, serve, tmp_path
     assert not endpoint.asked
 
 
+@tapes_of(TEAMS)
+def test_recorded_tasks_and_votes_play_without_a_model(tape, serve, tmp_path):
+    endpoint, team = serve("not asked"), TEAMS[tape.stem]
+    assert team.work(tmp_path / "witness", url=endpoint.url, rehearse=tape) == team.outcome
+    assert not endpoint.asked
+
+
+def test_every_tape_is_played():
+    assert {tape.stem for tape in TAPES.glob("*/*.jsonl")} == {*CASES, *TEAMS}
+
+
 def record(release):
     (TAPES / release).mkdir(parents=True)
     for case, (_, steps) in CASES.items():
         answers = [{"reason": "the table has gaps", "steps": [step]} for step in steps]
         with ScriptedEndpoint(in_turn(*answers)) as endpoint, TemporaryDirectory() as folder:
             play(case, Path(folder), url=endpoint.url, record=TAPES / release / f"{case}.jsonl")
+    for name, team in TEAMS.items():
+        with ScriptedEndpoint(in_turn(*team.answers)) as endpoint, TemporaryDirectory() as folder:
+            tape = TAPES / release / f"{name}.jsonl"
+            assert team.work(Path(folder, "witness"), url=endpoint.url, record=tape) == team.outcome
 
 
 if __name__ == "__main__":

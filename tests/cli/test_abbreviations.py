@@ -14,7 +14,18 @@ from hexdag_lab.cli.main import parser
 
 RELEASED = Path(__file__).parents[1] / "released"
 TABLE = Path(abbreviations.__file__).with_name("released_flags.json")
-RELEASES = ("078832d", "17acb25", "c290a134", "2a0f4551", "b266439c", "76faa2cc", "16c143a2", "50d34565", "003adf1c")
+RELEASES = (
+    "078832d",
+    "17acb25",
+    "c290a134",
+    "2a0f4551",
+    "b266439c",
+    "76faa2cc",
+    "16c143a2",
+    "50d34565",
+    "003adf1c",
+    "6edfa1b6",
+)
 SURFACES = [  # the oldest first; each has the commands that are new or have changed
     RELEASED / "078832d" / "surface-c121443.json",
     *(RELEASED / name / "surface.json" for name in RELEASES),
