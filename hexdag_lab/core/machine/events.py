@@ -798,6 +798,8 @@ class VersionCommitted(Event):
         counts_groups: Whether that verdict counts the first case of each group. Release 0.9 and earlier never set it.
         unblocks: Whether a blocked node that is skipped from now on unblocks the nodes below it. Release 0.9 and
             earlier never set it.
+        tracks_inputs: Whether a result becomes stale if its input is removed, or was skipped and runs after all.
+            Release 0.10 and earlier never set it.
     """
 
     version: int
@@ -813,6 +815,7 @@ class VersionCommitted(Event):
     outdated: tuple[str, ...] = field(default=(), kw_only=True)
     counts_groups: bool = field(default=False, kw_only=True)
     unblocks: bool = field(default=False, kw_only=True)
+    tracks_inputs: bool = field(default=False, kw_only=True)
 
 
 @record

@@ -48,6 +48,7 @@ from .execution.evolve_execution import (
 from .execution.holds import HOLDS, enqueue_freed_nodes, with_new_time
 from .execution.pruning import results_pruned
 from .execution.readiness import lacks, non_cleanup_dependents, recount_upstreams, with_downs
+from .execution.skipped_inputs import outdate_dependents
 from .model_calls.evolve_calls import CALL_FOLLOW_UPS, CALLS
 from .model_calls.ledger import CallLedger
 from .notes.evolve_notes import NOTE_FOLLOW_UPS, NOTES
@@ -426,7 +427,7 @@ def _node_succeeded(state: RunState, event: ev.NodeSucceeded) -> RunState:
         produced=state.produced + event.result.size,  # the bytes of all results
         **charges,
     )
-    return enqueue(state, ready_nodes)
+    return enqueue(outdate_dependents(state, event.node), ready_nodes)
 
 
 def _after_upstream_succeeded(record: NodeRecord) -> NodeRecord:

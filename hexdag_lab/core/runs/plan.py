@@ -17,7 +17,7 @@ from dataclasses import dataclass, replace
 
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.changeset import Changeset, Handling
-from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.dag import Dag, Entry
 from hexdag_lab.core.dag.keys import spec_key
 from hexdag_lab.core.dag.notes import NoteChange, how_to_look
 from hexdag_lab.core.dag.structure.levels import reached
@@ -112,6 +112,7 @@ def plan(old: Dag, new: Dag, changeset: Changeset, record_of: RecordOf, cleanups
     planner.plan_results()
     planner.plan_notes()
     planner.plan_dependents(cleanups)
+    planner.plan_below_revived_nodes()
     planner.plan_checkpoints(old)
     return planner.finish(implied_reruns)
 
@@ -255,6 +256,16 @@ class _Planner:
         repeated_nodes = _repeats_for_cleanup(self.new, starting_nodes, self.record_of, cleanups)
         self._start_again(repeated_nodes - nodes_with_set_result)
 
+    def plan_below_revived_nodes(self) -> None:
+        """Restart the nodes that are at work without a skipped upstream, if that upstream gets another chance.
+
+        A node that has succeeded keeps its result, which becomes stale if the upstream does run.
+        """
+        for revived in revived_nodes(self.new, self.changeset, self.record_of, self.restart | self.rerun):
+            for dependent in self.new.dependents(revived):
+                if _at_work(self.record_of(dependent)) and dependent not in self.changeset.results:
+                    self._restart(dependent)
+
     def _start_again(self, names: Iterable[str]) -> None:
         for name in names:
             if _is_settled(self.record_of(name)):
@@ -308,6 +319,40 @@ class _Planner:
         )
 
 
+def revived_nodes(new: Dag, changeset: Changeset, record_of: RecordOf, renewed_nodes: Iterable[str]) -> set[str]:
+    """Return the skipped nodes that get another chance, although the change does not ask to run them again.
+
+    `renewed_nodes` are those that lose their result or attempt. For example, `when=` is evaluated again below them.
+    """
+    pending_nodes = {name for name in renewed_nodes if name in new and changeset.results.get(name) is None}
+    edited_nodes = {*changeset.changed, *(down for _, down in changeset.edges if down in new)}
+
+    def skipped_dependents(name: str) -> list[str]:
+        return [down for down in new.dependents(name) if _is_skipped(record_of(down))]
+
+    roots = pending_nodes | edited_nodes
+    revived: set[str] = set()
+    for name in sorted((edited_nodes | reached(roots, skipped_dependents)) - pending_nodes, key=new.level):
+        if name not in changeset.results and _is_revived(new.entries[name], record_of, pending_nodes):
+            revived.add(name)
+            pending_nodes.add(name)
+    return revived
+
+
+def _is_revived(entry: Entry, record_of: RecordOf, pending_nodes: set[str]) -> bool:
+    """Return whether a skipped node waits again, given that `pending_nodes` have yet to finish."""
+    record = record_of(entry.spec.name)
+    if record is None or record.state is not NodeState.SKIPPED or entry.spec.always:
+        return False
+    upstreams = {up: None if up in pending_nodes else record_of(up) for up, _ in entry.wires}
+    void_nodes = {up for up, upstream in upstreams.items() if upstream is not None and upstream.void}
+    required_params = {param.name for param in entry.spec.required()}
+    if any(up in void_nodes and param in required_params for up, param in entry.wires):
+        return False
+    # A condition is only evaluated again after an upstream has run.
+    return not record.declined or any(upstream is None or not upstream.passed for upstream in upstreams.values())
+
+
 def why_no_note(name: str, record: NodeRecord, agent: str | None) -> Refusal | None:
     """Why a node that has ended would not read a note if it ran again; None if it might."""
     if is_set_by_hand(record):
@@ -341,6 +386,10 @@ def _waits_with_checkpoint(record: NodeRecord | None) -> bool:
 
 def _failed(record: NodeRecord | None) -> bool:
     return record is not None and record.state is NodeState.FAILED
+
+
+def _is_skipped(record: NodeRecord | None) -> bool:
+    return record is not None and record.state is NodeState.SKIPPED
 
 
 def _lacked_input(record: NodeRecord | None) -> bool:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from dataclasses import field
 from enum import StrEnum
 from typing import NamedTuple
 
@@ -128,6 +129,7 @@ class NodeRecord(NamedTuple):
     spread     of a map with `workers=`: the shards of its latest attempt
     had_result  a change has dropped a result of it, so an attempt from then on runs it again
     notes      what people have said to it with `run.steer`, and what it has read of that
+    was_skipped  a change has ended its skip, so the nodes below may have results that were made without its value
     """
 
     state: NodeState = N.WAITING
@@ -177,6 +179,7 @@ class NodeRecord(NamedTuple):
     spread: ShardTable | None = None
     had_result: bool = False
     notes: NodeNotes = NO_NOTES
+    was_skipped: bool = False
 
     @property
     def live_spread(self) -> ShardTable | None:
@@ -323,6 +326,7 @@ class Tried:
     sampled  it has run on a sample, or on what a sample gave, so its result is not used
     used_dry_run  a stand-in has answered for an action in it or above it, so its result is not used either
     items    those that were chosen from its list
+    run_inputs  the names and digests of the run's inputs that it or a node above it reads; None up to release 0.10
     """
 
     state: NodeState
@@ -338,6 +342,7 @@ class Tried:
     output: ValueRef | None = None
     used_dry_run: bool = False
     items: ItemChoice | None = None
+    run_inputs: tuple[tuple[str, str], ...] | None = field(default=None, kw_only=True)
 
 
 @record

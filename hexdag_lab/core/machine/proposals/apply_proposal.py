@@ -33,6 +33,7 @@ from hexdag_lab.core.machine.studies.requests import inform_study
 from hexdag_lab.core.machine.trials.trials import reuse_trial_results
 from hexdag_lab.core.proposals.proposal import Check, Effect, NewVote, Proposal, ProposalState, vote_on_larger_effect
 from hexdag_lab.core.runs.inputs import readers
+from hexdag_lab.core.runs.plan import revived_nodes
 from hexdag_lab.core.runs.run import SETTLED, NodeState, RunStatus
 from hexdag_lab.core.votes.agent import LAB
 from hexdag_lab.core.votes.ballot import Choice
@@ -379,6 +380,7 @@ def _commit_version(step: Step, proposal: Proposal, rebased: Changeset, effect: 
         is_watched=is_queue,  # the queue's next cases give this version a verdict
         counts_groups=is_queue,  # only the first case of each group counts for that verdict
         unblocks=True,  # a blocked node that is now skipped frees the nodes below it
+        tracks_inputs=True,  # a result is stale if its input is removed, or was skipped and runs after all
     )
     step.act(ef.Publish(version, rebased))  # sends the version to the workers
     # A study that has made the proposal, or a trial run before the vote, may have computed the new nodes already.
@@ -400,7 +402,10 @@ def _withdraw_obsolete_attempts(step: Step, rebased: Changeset, effect: Effect) 
     # Other nodes were merely submitted too early, because the change alters them or a node above them.
     early_nodes = _submitted_too_early(state, rebased)
     # Also take back the submitted nodes below both kinds, and below a node whose result or notes the change alters.
-    dependent_nodes = step.submitted_below([*discarded_nodes, *early_nodes, *rebased.results, *rebased.notes])
+    altered_nodes = [*discarded_nodes, *early_nodes, *rebased.results, *rebased.notes]
+    # A skipped node that gets another chance no longer counts as finished, so the nodes below it have to wait again.
+    altered_nodes += revived_nodes(state.dag.apply(rebased), rebased, state.nodes.get, discarded_nodes)
+    dependent_nodes = step.submitted_below(altered_nodes)
     withdrawn_nodes = sorted({*early_nodes, *dependent_nodes} - set(discarded_nodes))
     # `recall` tells the pool, but does not change the state. `AttemptsWithdrawn` does so for the withdrawn nodes, and
     # the caller's `VersionCommitted` for the discarded ones.

@@ -12,7 +12,7 @@ from dataclasses import replace
 
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.wording import first_few
-from hexdag_lab.core.dag.changeset import FROM_SCRATCH
+from hexdag_lab.core.dag.changeset import FROM_SCRATCH, Changeset
 from hexdag_lab.core.dag.code.source.pieces import changed_pieces
 from hexdag_lab.core.dag.code.source.text_nodes import changed_definitions, is_text
 from hexdag_lab.core.dag.code_change import changed_names
@@ -24,13 +24,14 @@ from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.execution.cleanup import cleanups_after
 from hexdag_lab.core.machine.execution.concurrency import occupy_lanes
 from hexdag_lab.core.machine.execution.readiness import current_wave, recount_upstreams, with_downs
+from hexdag_lab.core.machine.execution.skipped_inputs import remember_skips
 from hexdag_lab.core.machine.state import RunState, Version
 from hexdag_lab.core.runs.inputs import inputs_after, readers
 from hexdag_lab.core.runs.items import ItemRecord
 from hexdag_lab.core.runs.model_calls import NO_CALLS, CallTotals
 from hexdag_lab.core.runs.rank import rank_changes
 from hexdag_lab.core.runs.reuse import UNUSED, Reuse, made_again
-from hexdag_lab.core.runs.run import SETTLED, NodeRecord, NodeState, Outcome
+from hexdag_lab.core.runs.run import SETTLED, NodeRecord, NodeState, Outcome, is_set_by_hand
 from hexdag_lab.core.runs.value import ValueRef
 
 
@@ -50,6 +51,7 @@ def version_committed(state: RunState, event: ev.VersionCommitted) -> RunState:
     records.set_outcomes()
     records.mark_stale(_reasons_for_staleness(state, dag, event, reopened_nodes))
 
+    before = state
     state = records.written_to(_with_version(state, dag, event))
     state = state._replace(
         unstored=_results_still_to_store(state, (*change.removed, *reopened_nodes, *change.results)),
@@ -57,7 +59,11 @@ def version_committed(state: RunState, event: ev.VersionCommitted) -> RunState:
         cleanups=cleanups_after(state, change),
         ending=None,  # a run that was about to end goes on
     )
-    return _update_scheduler(state, event, reopened_nodes)
+    state = _update_scheduler(state, event, reopened_nodes)
+    if not event.tracks_inputs:
+        return state
+    edited_nodes = (*change.changed, *(down for _, down in change.edges))
+    return remember_skips(before, state, edited_nodes, renewed={*reopened_nodes, *change.results})
 
 
 class _NodeRecords:
@@ -107,7 +113,7 @@ class _NodeRecords:
             # the items that a map need not run again.
             new_record = untried(record)._replace(
                 state=NodeState.WAITING, submitted=False, result=None, place="", saved=None, waits_for="",
-                decision=None, failure=None,
+                decision=None, failure=None, was_skipped=False,
                 why=_why_reopened(name, self.event),
                 reuse=made_again(record.reuse) if is_plain_rerun else Reuse(made=record.reuse.made),
                 items=_items_kept(name, record, self.event, is_asked=is_plain_rerun),
@@ -279,6 +285,7 @@ def _with_outcome(record: NodeRecord, outcome: Outcome, version: int, optional: 
         failure=outcome.failure, code=outcome.code, stale=outcome.stale, set_by=outcome.by, version=version,
         preview=outcome.preview, reuse=UNUSED, saved=None, waits_for="", place="", excused=failed and optional,
         declined=skipped, files=outcome.files, changed_file=outcome.changed_file, output=outcome.output,
+        was_skipped=False,
     )  # fmt: skip
 
 
@@ -297,7 +304,8 @@ def _reasons_for_staleness(state: RunState, dag: Dag, event: ev.VersionCommitted
     renewed_nodes = {*reopened, *change.results}  # they run again, or get a result from the change
     for name in sorted(renewed_nodes):
         reasons |= _stale_dependents(state, dag, name, change.results.get(name))
-    # An edge that goes away with a removed node makes nothing stale: the nodes below keep their results as they are.
+    if event.tracks_inputs:
+        reasons |= _readers_of_removed_nodes(state, dag, change)
     for name in sorted({down for up, down in change.edges if up in dag and down in dag}):
         reasons[name] = f"its inputs were changed in v{event.version}"
     for name in change.changed:
@@ -308,6 +316,19 @@ def _reasons_for_staleness(state: RunState, dag: Dag, event: ev.VersionCommitted
     # A renewed node is not stale, unless its restored result has become outdated during the vote.
     reasons = {name: why for name, why in reasons.items() if name not in renewed_nodes}
     return reasons | dict.fromkeys(event.outdated, "it has other inputs than when its restored result was made")
+
+
+def _readers_of_removed_nodes(state: RunState, dag: Dag, change: Changeset) -> dict[str, str]:
+    """Return node -> reason, for the nodes that have received the value of a node which the change removes."""
+    reasons = {}
+    for (up, down), edge in sorted(change.edges.items()):
+        if up in dag or down not in dag or edge.old is None or edge.old.param is None:  # None: it only orders them
+            continue
+        upstream = state.nodes[up]
+        had_value = not upstream.void and not upstream.was_skipped
+        if had_value and not is_set_by_hand(state.nodes[down]):
+            reasons[down] = f"its input {up} was removed"
+    return reasons
 
 
 def _stale_dependents(state: RunState, dag: Dag, name: str, outcome: Outcome | None) -> dict[str, str]:

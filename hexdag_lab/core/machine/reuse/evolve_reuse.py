@@ -8,6 +8,7 @@ from hexdag_lab.core.dag.keys import reusable
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.execution.concurrency import enqueue
 from hexdag_lab.core.machine.execution.readiness import recount_upstreams
+from hexdag_lab.core.machine.execution.skipped_inputs import outdate_dependents
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.reuse import UNUSED, Reuse
 from hexdag_lab.core.runs.run import NodeRecord, NodeState
@@ -87,4 +88,4 @@ def node_reused(state: RunState, e: ev.NodeReused) -> RunState:
         code="",  # no attempt has made this result
     )  # fmt: skip
     state = state._replace(nodes=state.nodes.set(e.node, done), left=state.left - 1)
-    return recount_upstreams(state, state.dag.dependents(e.node))
+    return recount_upstreams(outdate_dependents(state, e.node), state.dag.dependents(e.node))

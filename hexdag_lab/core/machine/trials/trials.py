@@ -28,6 +28,7 @@ from hexdag_lab.core.proposals.proposal import ProposalState
 from hexdag_lab.core.proposals.tool_call import only_by_its_node
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.budget import Budget
+from hexdag_lab.core.runs.inputs import taken
 from hexdag_lab.core.runs.reuse import Made
 from hexdag_lab.core.runs.run import SETTLED, Failure, NodeState, Trial, Tried
 from hexdag_lab.core.votes.agent import Role
@@ -176,6 +177,8 @@ def _holds(then: RunState, name: str, tried: Tried, sampled: bool) -> bool:
     rec = then.nodes[name]
     if rec.state is not NodeState.READY or rec.submitted or tried.state is not NodeState.SUCCEEDED:
         return False
+    if tried.run_inputs is not None and tried.run_inputs != _run_inputs_of(then, name):
+        return False
     is_real = not (tried.sampled or tried.used_dry_run)
     return (sampled or is_real) and _same(tried.inputs, inputs_of(then, name))
 
@@ -184,6 +187,15 @@ def inputs_of(state: RunState, name: str) -> tuple[tuple[str, int, str], ...]:
     """The upstreams of a node, with the attempts and digests of their results."""
     ups = [(up, state.nodes[up]) for up in sorted(state.dag.dependencies(name))]
     return tuple((up, rec.fence, rec.result.sha256 if rec.result is not None else "") for up, rec in ups)
+
+
+def _run_inputs_of(state: RunState, name: str) -> tuple[tuple[str, str], ...]:
+    """The names and digests of the run's inputs that a node, or a node above it, reads."""
+    if not state.inputs:
+        return ()
+    entries = (state.dag.entries[node] for node in (name, *state.dag.above(name)))
+    names = {input_name for entry in entries for input_name in taken(entry, state.inputs)}
+    return tuple((input_name, state.inputs[input_name].sha256) for input_name in sorted(names))
 
 
 def _same(one: tuple[tuple[str, int, str], ...], two: tuple[tuple[str, int, str], ...]) -> bool:
@@ -213,6 +225,7 @@ def _go_on(step: Step, id_: str) -> None:
             task = task._replace(fence=tried.fence, durable=True, sample=trial.sample)
             tasks.append(task := _as_planned(task, plan, is_reduced=_has_reduced_list(then, trial, name)))
             tried = replace(tried, items=None if task.each is None else task.each.only)
+            tried = replace(tried, run_inputs=_run_inputs_of(then, name))
             sampled = sampled or tried.items is not None or plan.rewind is not None
             _note(
                 step,
