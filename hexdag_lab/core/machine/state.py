@@ -29,10 +29,10 @@ from hexdag_lab.core.runs.region import Reach
 from hexdag_lab.core.runs.run import RESTING, SETTLED, Claim, NodeRecord, NodeState, RunStatus, Trial
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.votes.agent import Seat
+from hexdag_lab.core.votes.policies.for_notes import policy_for_note
 from hexdag_lab.core.votes.policies.people import deadline_of, opinion_of
 from hexdag_lab.core.votes.policies.presets import solo as _solo
 from hexdag_lab.core.votes.policies.tool_vote import ToolVote
-from hexdag_lab.core.votes.policies.without_agents import without_agents
 from hexdag_lab.core.votes.policy import Electorate, Policy, Verdict
 from hexdag_lab.core.votes.trust import Trust
 
@@ -308,13 +308,17 @@ class RunState(NamedTuple):
         # `noted` has the nodes that get a new note; `notes` also has those whose note is taken back.
         sends_note = proposal.changeset.notes and proposal.changeset.noted
         voters = proposal.electorate  # None until the vote opens
-        # The agent that is to read a note has no vote on it, so drop the parts of the policy that need that agent.
         if sends_note and voters is not None:
-            return without_agents(self.policy, voters)
+            return policy_for_note(self.policy, voters, self.readers_of_note(proposal))
         if self.earlier_rules:  # a queue's policies or catalog were replaced, perhaps after this vote had opened
             return self._policy_after_new_rules(proposal)
         is_tool_call = proposal.call is not None  # calls have a policy of their own, which `vote_on` looks up
         return self.tools.vote_on(proposal) if is_tool_call else self.policy
+
+    def readers_of_note(self, proposal: Proposal) -> list[Seat]:
+        """Return the agents to whose nodes a proposal sends a note. They have no vote on what they are told to do."""
+        agents = (self.dag.nodes[name].agent for name in proposal.changeset.noted if name in self.dag)
+        return [self.seats[name] for name in agents if name and name in self.seats and not self.seats[name].human]
 
     def _policy_after_new_rules(self, proposal: Proposal) -> Policy:
         """Return a proposal's policy in a queue whose rules were replaced. It may still be that of earlier rules."""

@@ -36,7 +36,8 @@ def plain_electorate(state: RunState, proposal: Proposal) -> Electorate:
     agent does not vote on a note that a person sends to its node.
     """
     proposer = proposing_member(state, proposal)
-    excluded_ids = {proposer, *agents_of_study(state, proposal), *_readers_of_note(state, proposal)}
+    readers = (seat.id for seat in state.readers_of_note(proposal))
+    excluded_ids = {proposer, *agents_of_study(state, proposal), *readers}
     members = [seat for _, seat in sorted(state.seats.items())]
     seats = tuple(seat for seat in members if seat.role is not Role.OBSERVER and seat.id not in excluded_ids)
     # Some policies learn the weight of each voter from how often that voter was right.
@@ -51,12 +52,6 @@ def plain_electorate(state: RunState, proposal: Proposal) -> Electorate:
         rule_changes=len(state.earlier_rules),  # how often a queue's rules had changed when this vote opened
         counts_owners_no=True,  # an owner who is no member can vote no; up to release 0.9, that had no weight
     )
-
-
-def _readers_of_note(state: RunState, proposal: Proposal) -> list[str]:
-    """An agent has no vote on what a person tells it to do."""
-    agents = (state.dag.nodes[name].agent for name in proposal.changeset.noted if name in state.dag)
-    return [name for name in agents if name and name in state.seats and not state.seats[name].human]
 
 
 def proposing_member(state: RunState, proposal: Proposal) -> str:

@@ -18,7 +18,7 @@ def without_agents(policy: Policy, people: Electorate) -> Policy:
     """Return the rules that `people` can meet among themselves.
 
     `Owners({"*": "checker"}) & Owners({"*": "lena"})` still needs Lena, and a quorum of three needs both of two."""
-    if _can_be_met(policy, people):
+    if can_be_met(policy, people):
         return policy
     match policy:
         case Both():
@@ -34,10 +34,11 @@ def without_agents(policy: Policy, people: Electorate) -> Policy:
         case Quorum():
             voters = [seat for seat in people.seats if voting_weight(seat, people, policy.roles)]
             policy = replace(policy, voters=min(policy.voters, len(voters)))
-    return policy if _can_be_met(policy, people) else _NO_RULE
+    return policy if can_be_met(policy, people) else _NO_RULE
 
 
-def _can_be_met(policy: Policy, people: Electorate) -> bool:
+def can_be_met(policy: Policy, people: Electorate) -> bool:
+    """Return whether a proposal passes if all of these voters approve."""
     approvals = {seat.id: Ballot(Choice.APPROVE, voter=seat.id) for seat in people.seats}
     return _verdict(policy, approvals, people) is not Verdict.NO
 
