@@ -46,7 +46,8 @@ from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import CALLBACKS, MODELS, REPLACED, SOURCE, NodeSpec
 from hexdag_lab.core.dag.subgraphs import remaining
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.runs.run import is_set_by_hand
+from hexdag_lab.core.runs.notes import NodeNotes
+from hexdag_lab.core.runs.run import NodeRecord, is_set_by_hand
 from hexdag_lab.pickling.encrypted_code import from_blob, without_key
 from hexdag_lab.pickling.pickler import Classes
 from hexdag_lab.pickling.ship import source_in
@@ -323,6 +324,9 @@ def state_after(state: RunState, change: Changeset) -> RunState:
     by_hand = {name for name, rec in state.nodes.items() if name not in touched and is_set_by_hand(rec)}
     again = touched | dag.below(*touched, without=by_hand)
     nodes = {name: rec for name, rec in state.nodes.items() if name in dag and name not in again}
+    for name in again & state.nodes.keys():
+        if notes := state.nodes[name].notes.given:  # they are no part of the graph, so only this record has them
+            nodes[name] = NodeRecord(notes=NodeNotes(notes))
     for name in by_hand & nodes.keys():
         if ups := sorted(dag.dependencies(name) & again):
             nodes[name] = nodes[name]._replace(stale=f"its input {ups[0]} ran again")
