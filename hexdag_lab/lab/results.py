@@ -24,6 +24,7 @@ from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.execution.lost_results import lost
 from hexdag_lab.core.machine.execution.pruning import is_pruned
 from hexdag_lab.core.machine.explain.goal import unmet_goal
+from hexdag_lab.core.machine.explain.lost_notes import lost_note_warnings
 from hexdag_lab.core.machine.explain.notes import unread_notes
 from hexdag_lab.core.machine.explain.outdated import why_outdated
 from hexdag_lab.core.machine.explain.turns import failed_agents, lapsed_holds, lost_work, why_no_plan
@@ -145,6 +146,7 @@ def results_or_raise(connection: Connection, view: RunView) -> dict[str, Any]:
     If the run has not succeeded, raise `RunFailed`, with the results that can be read.
     """
     _warn_of_loose_ends(view)
+    _warn_once(connection, view, lost_note_warnings(view.state))
     # A run whose nodes all have results may still be active, because a proposal waits for its vote.
     has_succeeded = view.status is RunStatus.SUCCEEDED or has_all_results(view.state)
     if not has_succeeded:
@@ -167,6 +169,14 @@ def _warn_of_loose_ends(view: RunView) -> None:
     state = view.state
     for text in (*lost_work(state), *failed_agents(state).values(), *lapsed_holds(state), *unread_notes(state)):
         warn_user(f"run {view.id}: {text}", UserWarning)
+
+
+def _warn_once(connection: Connection, view: RunView, texts: Iterable[str]) -> None:
+    """Give those warnings that this lab has not given yet. They are about the past, so no change would end them."""
+    for warning in (f"run {view.id}: {text}" for text in texts):
+        if warning not in connection.warnings_given:
+            connection.warnings_given.add(warning)
+            warn_user(warning, UserWarning)
 
 
 def _run_failed(view: RunView, partial_results: dict[str, Any]) -> RunFailed:

@@ -113,6 +113,7 @@ class Connection:
         self.unread = UnreadResults()
         self.given: dict[str, Dag] = {}
         self.idle_agents: dict[tuple[str, str], int] = {}
+        self.warnings_given: set[str] = set()  #: those that `wait()` gives only once
         self.hands_over = False
         self.proposal_ids = ProposalIds()
         self.open = True

@@ -38,11 +38,12 @@ def is_unread(rec: NodeRecord, note: NodeNote) -> bool:
 
 def describe_note(rec: NodeRecord, note: NodeNote) -> str:
     """Return a note in one line, with its author and status."""
-    return safe_line(f"the note of {note.by}, {_excerpt(note)}: {status_of_note(rec, note)}")
+    return safe_line(f"the note of {note.by}, {excerpt(note.text)}: {status_of_note(rec, note)}")
 
 
-def _excerpt(note: NodeNote) -> str:
-    return f'"{shortened(masked_text(note.text), MAX_QUOTED)}"'
+def excerpt(text: str) -> str:
+    """Return the beginning of a note in quotes, without secrets."""
+    return f'"{shortened(masked_text(text), MAX_QUOTED)}"'
 
 
 def unread_notes(state: RunState) -> list[str]:
@@ -53,10 +54,22 @@ def unread_notes(state: RunState) -> list[str]:
             continue
         for note in rec.notes.given:
             if is_unread(rec, note):
-                problem = f"the note for {name}, {_excerpt(note)}, was not read"
-                fix = how_to_look(name, state.dag.nodes[name].agent)
-                warnings.append(safe_line(f"{problem}, because that node has not looked at its notes; {fix}"))
+                problem = f"the note for {name}, {excerpt(note.text)}, was not read"
+                warnings.append(safe_line(f"{problem}, because {_why_unread(state, name, note)}"))
     return warnings
+
+
+def _why_unread(state: RunState, node: str, note: NodeNote) -> str:
+    """Return why a node's result was made without a note, and the fix."""
+    if _is_restored_from_before(state, node, note):
+        return f"a revert has restored a result from before that note; to have it read, call run.rerun({node!r})"
+    return f"that node has not looked at its notes; {how_to_look(node, state.dag.nodes[node].agent)}"
+
+
+def _is_restored_from_before(state: RunState, node: str, note: NodeNote) -> bool:
+    made_in = state.versions[state.nodes[node].version - 1]
+    outcome = state.proposals[made_in.proposal].changeset.results.get(node) if made_in.proposal else None
+    return outcome is not None and 0 < outcome.version < note.version
 
 
 def about_look(event: ev.NotesRead | ev.NoteMissed) -> str:

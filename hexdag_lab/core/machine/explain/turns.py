@@ -15,6 +15,8 @@ from hexdag_lab.core.machine.proposals.lost_work import lost_proposals
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.turn import AgentFailure, AgentTurn
 
+from .lost_notes import lost_notes_in_header
+
 MAX_QUOTED = 400  #: characters of an agent's words or error in a sentence
 MAX_NAMED = 6  #: agents in a sentence
 
@@ -56,10 +58,10 @@ def thinking_agents(state: RunState) -> list[str]:
 
 
 def troubles(state: RunState) -> list[str]:
-    """What a run's header says of lost work, failed agents, holds that ran out, and a missing plan."""
+    """What a run's header says of lost work and notes, failed agents, holds that ran out, and a missing plan."""
     failures = failed_agents(state)
     if not (state.resting and state.lacks_plan):
-        return [*lost_work(state), *failures.values(), *lapsed_holds(state)]
+        return [*lost_work(state), *lost_notes_in_header(state), *failures.values(), *lapsed_holds(state)]
     named = {turn.agent for turn in state.discussion.turns if turn.state == "failed"}
     why = why_no_plan(state)
     return [why[0].upper() + why[1:], *(text for agent, text in failures.items() if agent not in named)]

@@ -26,11 +26,12 @@ def stale_restored_nodes(state: RunState, change: Changeset) -> tuple[str, ...]:
 
 
 def _made_differently(state: RunState, change: Changeset, version: Version) -> set[str]:
-    """Return the nodes that, after a change, have other code, wires or input values than in a version."""
+    """Return the nodes that, after a change, have other code, wires, notes or input values than in a version."""
     dag = state.dag.apply(change)
     inputs = differing(version.inputs, inputs_after(state.inputs, change))
     names = set(readers(dag, version.inputs, Changeset(dag.digest, inputs=inputs)))
     names.update(name for name, _, entry in version.dag.entries.diff(dag.entries) if entry is not None)
+    names.update(name for name in change.results if _has_later_note(state, change, version, name))
     other_values: set[str] = set()
     for name in (name for wave in dag.waves for name in wave):
         if dag.dependencies(name) & other_values:
@@ -38,6 +39,14 @@ def _made_differently(state: RunState, change: Changeset, version: Version) -> s
         if _has_other_value(state, change, version, name, is_made_differently=name in names):
             other_values.add(name)
     return names
+
+
+def _has_later_note(state: RunState, change: Changeset, version: Version, name: str) -> bool:
+    """Return whether a node keeps a note that it did not have in a version, because it came during the vote."""
+    if name not in state.nodes or name not in version.nodes:
+        return False
+    dropped_notes = change.notes[name].dropped if name in change.notes else ()
+    return any(note not in (*version.nodes[name].notes.given, *dropped_notes) for note in state.nodes[name].notes.given)
 
 
 def _has_other_value(
