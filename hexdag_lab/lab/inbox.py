@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from hexdag_lab.core.base import screens
+from hexdag_lab.core.machine.explain.cancelling import is_owners_cancel
 
 from .proposal import ProposalHandle
 from .question import QuestionHandle
@@ -15,7 +16,10 @@ class InboxList(list[ProposalHandle | QuestionHandle]):
 
     @classmethod
     def by_urgency(cls, requests: Iterable[ProposalHandle | QuestionHandle]) -> InboxList:
-        return cls(sorted(requests, key=lambda request: (-request.priority, request.at)))
+        def urgency(request: ProposalHandle | QuestionHandle) -> tuple[bool, int, float]:
+            return not is_owners_cancel(request.run_state, request.id), -request.priority, request.at
+
+        return cls(sorted(requests, key=urgency))
 
     def _ipython_display_(self) -> None:
         from IPython.display import publish_display_data

@@ -190,6 +190,7 @@ def _until_input_ends() -> None:
 
 
 def _inbox(options: argparse.Namespace) -> None:
+    from hexdag_lab.core.machine.explain.cancelling import is_owners_cancel
     from hexdag_lab.runtime.publish.run_view import reader_of
     from hexdag_lab.views.model import card_model
     from hexdag_lab.views.model.changed_rows import add_row_texts
@@ -206,7 +207,7 @@ def _inbox(options: argparse.Namespace) -> None:
         found = lab.inbox()
         viewer = options.of or lab.owner.id
         own = OwnDecisions(viewer).among(found)
-        found.sort(key=lambda handle: handle.id not in own)
+        found.sort(key=lambda handle: not (is_owners_cancel(handle.run_state, handle.id) or handle.id in own))
         groups = inbox_groups(found)
         shown_questions = set[str]()
         for proposal in found:

@@ -9,6 +9,7 @@ from typing import Any
 
 from hexdag_lab.core.base.safe_text import visible
 from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.explain.cancelling import cancel_warning
 from hexdag_lab.core.machine.explain.influence import Influence, influence_of
 from hexdag_lab.core.machine.explain.needed import needed_for
 from hexdag_lab.core.machine.proposals.call_ballots import why_not_editable, why_not_for_all
@@ -183,6 +184,8 @@ def call_row(state: RunState, proposal: Proposal, viewer: str, read: Read = read
         why_no_edit = visible(str(why_not_editable(state, proposal, viewer) or ""))
     why_person = call.needs_person if electorate is None else electorate.needs_person
     warnings = [f"Only a person may decide ({visible(why_person)})"] if why_person else []
+    if cancel := cancel_warning(state, proposal):
+        warnings.insert(0, cancel)
     if call.injected:
         warnings += notes_on_changes(state, proposal.id)
     if (correction := call.earlier_correction) is not None and not proposal.terminal:

@@ -28,6 +28,7 @@ from hexdag_lab.core.base.wording import dots_more, duration
 from hexdag_lab.core.evidence.finding import Reader
 from hexdag_lab.core.evidence.text import verdict_line
 from hexdag_lab.core.machine.explain.alert import Alert
+from hexdag_lab.core.machine.explain.cancelling import is_owners_cancel
 from hexdag_lab.core.machine.explain.case_report import report_lines
 from hexdag_lab.core.machine.explain.dry_runs import dry_run_note, status_text
 from hexdag_lab.core.machine.explain.goal import check_line
@@ -122,7 +123,7 @@ def run(
     its diff does not fit, the caller of `ask` prints it above, and the graph makes room for it.
     """
     now = time.time() if now is None else now
-    open_ = list(state.open_proposals())
+    open_ = sorted(state.open_proposals(), key=lambda proposal: not is_owners_cancel(state, proposal.id))
     shown = next((p for p in open_ if p.id == ask or (ask is None and card_model.waits_for_person(state, p))), None)
     below: list[Panel | Text] = [Text(line, "red") for line in troubles(state)[:2]]
     if check := check_line(state):

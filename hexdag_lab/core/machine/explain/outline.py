@@ -22,6 +22,7 @@ from hexdag_lab.core.studies.terms import StudyTerms
 
 from .alert import Alert
 from .approvals import approval_alert
+from .cancelling import cancel_alert
 from .case_report import CaseReport, case_report
 from .checklist import reason_of
 from .listeners import listening_alert
@@ -35,6 +36,7 @@ from .undoing import undo_alert
 
 #: The rules for alerts, the most urgent first. Each returns None for a proposal that it has nothing to say about.
 ALERTS: tuple[Callable[[RunState, Proposal], Alert | None], ...] = (
+    cancel_alert,
     outcome_alert,
     approval_alert,
     rules_alert,

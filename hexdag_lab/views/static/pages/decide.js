@@ -16,6 +16,7 @@ import { Empty } from "../workbench/parts.js";
  * @property {number} own How many decisions the viewer can make.
  * @property {number} others How many only others can.
  * @property {string[]} of_others The cards and questions that have none for the viewer.
+ * @property {string[]} first The cards that come before all else: an owner's proposals to cancel a run.
  * @property {{ id: string, seen: number }[]} questions
  * @property {Listed[]} cards
  * @property {string[]} alike The proposals that can be approved together.
@@ -28,7 +29,10 @@ export function Decide({ data, acts, go }) {
   const { own: count, others, alike, expired, decided } = data;
   /** @type {(entry: { id: string }) => boolean} */
   const isOwn = ({ id }) => !data.of_others.includes(id);
+  /** @type {(entry: { id: string }) => boolean} */
+  const isFirst = ({ id }) => data.first.includes(id);
   const cards = data.cards.filter(isOwn);
+  const othersBelow = others - data.first.filter((id) => !isOwn({ id })).length;
   const [said, say] = useState("");
   const together = cards.filter((card) => alike.includes(card.id));
   const approveAll = async () =>
@@ -47,10 +51,12 @@ export function Decide({ data, acts, go }) {
     />`;
   // One list, so that a card which is decided keeps what it says.
   const list = [
-    ...cards.map((card) => drawn(card, { compact: true })),
-    data.of_others.length > 0 && html`<h3 key="others">${others} ${others === 1 ? "waits" : "wait"} for others</h3>`,
+    ...data.cards.filter(isFirst).map((card) => drawn(card, { compact: true })),
+    html`<${Questions} key="own questions" all=${data.questions.filter(isOwn)} acts=${acts} />`,
+    ...cards.filter((card) => !isFirst(card)).map((card) => drawn(card, { compact: true })),
+    othersBelow > 0 && html`<h3 key="others">${othersBelow} ${othersBelow === 1 ? "waits" : "wait"} for others</h3>`,
     html`<${Questions} key="questions" all=${data.questions.filter((asked) => !isOwn(asked))} acts=${acts} />`,
-    ...data.cards.filter((card) => !isOwn(card)).map((card) => drawn(card, { compact: true })),
+    ...data.cards.filter((card) => !isOwn(card) && !isFirst(card)).map((card) => drawn(card, { compact: true })),
     expired.length > 0 && html`<h3 key="expired">Expired, and still possible</h3>`,
     ...expired.map((card) => drawn(card, { compact: true, folded: !card.may_vote })),
     decided.length > 0 && html`<h3 key="decided">Decided today</h3>`,
@@ -65,7 +71,6 @@ export function Decide({ data, acts, go }) {
       ${together.length > 1 && html`<button type="button" onClick=${approveAll}>${all}</button>`}
     </header>
     ${said && html`<p role="status" class="bad">${said}</p>`}
-    <${Questions} all=${data.questions.filter(isOwn)} acts=${acts} />
     ${count + others === 0 && html`<${Empty}>Proposals that need a vote, and questions of nodes, appear here.<//>`}
     ${list}
   </main>`;
