@@ -233,31 +233,34 @@ if not TYPE_CHECKING:  # a type checker would take any name for one of ours
         if name not in _HOME:
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
         if name in _JUDGE_NAMES:
-            import_module(".support.judge_registry", __name__).require_judge()
+            _load(".support.judge_registry", __name__).require_judge()
         if name == "Lab":
-            with import_module(".runtime.pools.local.head_start", __name__).importing_lab(_getframe(1)):
-                import_module(_HOME[name], __name__)
-        value = globals()[name] = getattr(import_module(_HOME[name], __name__), name)
+            with _load(".runtime.pools.local.head_start", __name__).importing_lab(_getframe(1)):
+                _load(_HOME[name], __name__)
+        value = globals()[name] = getattr(_load(_HOME[name], __name__), name)
         return value
 
 
 def _render(value: object, screen: str) -> Any:
     if screen == "panel":
-        return import_module(".widgets.board", __name__).panel_of(value)
-    return import_module(".views.screens", __name__).render(value, screen)
+        return _load(".widgets.board", __name__).panel_of(value)
+    return _load(".views.screens", __name__).render(value, screen)
 
 
+_lazy_modules = import_module(".core.base.lazy_modules", __name__)
+_lazy_modules.take_turns_with(import_module(".support.import_turns", __name__).import_turn)
+_load = _lazy_modules.load_module
 import_module(".core.base.guarded_parse", __name__)
 import_module(".core.base.moved_modules", __name__)
 import_module(".core.base.screens", __name__).register(_render)  # screens are loaded when something is shown
 import_module(".core.base.typed", __name__).find_kinds_with(
-    lambda what: import_module(".support.standard_types", __name__).kind_of(what)
+    lambda what: _load(".support.standard_types", __name__).kind_of(what)
 )
 
 
 def load_ipython_extension(shell: Any) -> None:
     """`%load_ext hexdag_lab`: the magics %%node, %lab and %%propose. `check` then reuses the cells' answers."""
-    import_module(".views.notebook.magics", __name__).register(shell)
+    _load(".views.notebook.magics", __name__).register(shell)
 
 
 def __dir__() -> list[str]:

@@ -7,11 +7,11 @@ loads a part by its name when it needs that part, and asks `has_judge` first if 
 from __future__ import annotations
 
 from functools import cache
-from importlib import import_module
 from importlib.util import find_spec
 from typing import Any
 
 from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.lazy_modules import load_module
 
 _JUDGE = "hexdag_lab.judge"
 #: Each part as "module:name", below `judge`.
@@ -59,4 +59,4 @@ def load_part(name: str) -> Any:
     """Import one of the `PARTS` and return it. Raises `HexdagError` if the judge is not installed."""
     require_judge()
     module, _, attribute = PARTS[name].partition(":")
-    return getattr(import_module(f"{_JUDGE}.{module}"), attribute)
+    return getattr(load_module(f"{_JUDGE}.{module}"), attribute)

@@ -14,7 +14,6 @@ from dataclasses import MISSING, Field, dataclass, field, fields
 from enum import Enum
 from fractions import Fraction
 from functools import cache, partial
-from importlib import import_module
 from math import isfinite
 from operator import attrgetter
 from reprlib import recursive_repr
@@ -23,6 +22,7 @@ from typing import Any, NamedTuple, TypeVar, dataclass_transform
 from .canon import check_depth, plain
 from .errors import HexdagError, SchemaError
 from .frozen import FrozenDict
+from .lazy_modules import load_module
 from .typed import KINDS, OBJECT, Typed
 
 T = TypeVar("T")
@@ -218,7 +218,7 @@ def decode(data: Any) -> Any:
 def _load_decoder(tag: str) -> Callable[[dict[str, Any]], Any] | None:
     """Find a record of a feature that this process has not used yet. The tag never chooses what is imported."""
     for module in FEATURE_RECORDS:
-        import_module(f"...{module}", __name__)
+        load_module(f"...{module}", __name__)
         if tag in _DECODERS:
             return _DECODERS[tag]
     return None

@@ -12,9 +12,10 @@ https://peps.python.org/pep-0810/. After a change, run `tests/test_loading.py`.
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
+from contextlib import AbstractContextManager, nullcontext
 from importlib import import_module
-from importlib.util import find_spec
+from importlib.util import find_spec, resolve_name
 from types import ModuleType
 from typing import Any, TypeVar
 
@@ -22,6 +23,22 @@ T = TypeVar("T")
 
 _HOME = __name__.partition(".")[0] + "."
 _pending: list[str] = []  # the modules whose import was put off since the last `load_pending`
+_turn: Callable[[], AbstractContextManager[None]] = nullcontext
+
+
+def take_turns_with(turn: Callable[[], AbstractContextManager[None]]) -> None:
+    """Register the lock for `load_module`, because the core knows no threads."""
+    global _turn
+    _turn = turn
+
+
+def load_module(name: str, package: str | None = None) -> ModuleType:
+    """Import a module of ours at its first use. Unlike `import_module`, several threads may do that at once."""
+    full_name = resolve_name(name, package)
+    if full_name in sys.modules:
+        return import_module(full_name)  # waits if another thread is importing it
+    with _turn():
+        return import_module(full_name)
 
 
 class _Placeholder:
@@ -40,7 +57,7 @@ class _Placeholder:
         setattr(self._load(), name, value)
 
     def _load(self) -> ModuleType:
-        module = import_module(self._module_name)  # waits if another thread is importing it
+        module = load_module(self._module_name)
         for global_name, value in self._importer_globals.copy().items():
             if value is self:
                 self._importer_globals[global_name] = module
@@ -57,7 +74,7 @@ def load_on_use(package: str, **exports: str) -> None:
 
     def find(name: str) -> Any:
         if name in exports:
-            return getattr(import_module(exports[name], package), name)
+            return getattr(load_module(exports[name], package), name)
         module_name = f"{package}.{name}"
         caller = sys._getframe(1)
         if caller.f_code.co_name == "_handle_fromlist":  # `from … import` asks first, and would load a missing name
@@ -66,7 +83,7 @@ def load_on_use(package: str, **exports: str) -> None:
             _pending.append(module_name)
             return _Placeholder(module_name, caller.f_globals)
         if name.isidentifier() and not name.startswith("__") and find_spec(module_name) is not None:
-            return import_module(module_name)
+            return load_module(module_name)
         raise AttributeError(f"module {package!r} has no attribute {name!r}")
 
     _pending.extend(package + module for module in exports.values())
@@ -86,4 +103,4 @@ def first_entry(tables: Iterable[Mapping[type, T]], kind: type) -> T:
 def load_pending() -> None:
     """Load every module that the loaded ones may use, for a process whose forks would each load them again."""
     while _pending:
-        import_module(_pending.pop())
+        load_module(_pending.pop())
