@@ -280,12 +280,16 @@ def _in_place_of(
 ) -> NodeSpec:
     """A stored node with other code. It keeps its options, also those that are code."""
     loaded, before = shipping.node_code(old), old.source or _NONE
-    live = {key: replace(part, fn=getattr(loaded, key)) for key in CALLBACKS if (part := getattr(old, key))}
+    live: dict[str, Any] = {
+        key: replace(part, fn=getattr(loaded, key)) for key in CALLBACKS if (part := getattr(old, key))
+    }
     live |= {key: replace(part, cls=getattr(loaded, key)) for key in MODELS if (part := getattr(old, key))}
     of_options = needed(before.uses, {part.place: part for part in before.definitions})
     definitions = tuple({part.place: part for part in (*of_options, *used)}.values())
     source = before._replace(module=module, call=code.entry, definitions=definitions)
-    return old.but(fn=code, params=params, preview=loaded.preview, sample=loaded.sample, source=source, **live)
+    set_by = "node" if old.hides_result else "lab"  # the stored code does not tell who has turned previews off
+    live |= {"preview": loaded.preview, "preview_set_by": set_by, "sample": loaded.sample}
+    return old.but(fn=code, params=params, source=source, **live)
 
 
 # -- Turns a change that a person gives, such as an edited graph or a function, into a changeset or a state to fork.

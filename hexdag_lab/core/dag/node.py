@@ -115,6 +115,7 @@ class NodeSpec:
     outputs: Iterable[str] = field(default=(), repr=False, kw_only=True)  # not stored: a graph has them as nodes
     order: bytes | None = field(default=None, repr=False, kw_only=True)  # of the dicts in `params`: see `order_of`
     source: NodeSource | None = field(default=None, repr=False, kw_only=True)  # the text of the code in `blob`
+    preview_set_by: Literal["node", "lab"] = field(default="node", repr=False, kw_only=True)  # see `hides_result`
     _data: FrozenDict[Any] | None = field(default=None, repr=False)  # `params` as data
     _digest: bytes | None = field(default=None, repr=False)
     _placed: NodeSpec | None = field(default=None, repr=False)  # the same without `deps`
@@ -257,6 +258,13 @@ class NodeSpec:
         """Whether the run can succeed though this node fails."""
         return self.optional or self.always
 
+    @property
+    def hides_result(self) -> bool:
+        """Whether its author has written `preview=False`. `Lab(previews=False)` only saves time, and does not count.
+
+        :meta private:"""
+        return self.preview is False and self.preview_set_by == "node"
+
     def identity(self) -> bytes:
         """The canonical bytes that the digest covers."""
         shared = shared_identity(self.code.digest, SHARED(self))
@@ -289,7 +297,7 @@ class NodeSpec:
                 params={"of": self.name, "part": name, "outputs": self.outputs},
                 deps=(self.name,),
                 version="1",
-                preview=False if self.preview is False else None,
+                preview=False if self.hides_result else None,
             )
             for name in self.outputs
         ]
@@ -317,6 +325,8 @@ class NodeSpec:
             changes = {"blob": None, **changes}
         if self.fn is not None and not changes.keys().isdisjoint(MODELS):  # these too; without `fn`, it has to stay
             changes = {"blob": None, **changes}
+        if "preview" in changes:
+            changes = {"preview_set_by": "node", **changes}
         if "params" in changes:
             changes["_data"] = None
             if (
@@ -791,7 +801,7 @@ def names_of(values: Any) -> tuple[str, ...]:
 _LIVE_PARTS = attrgetter("fn", *CALLBACKS, *MODELS)
 _GET_ALL = attrgetter(*NodeSpec.__slots__)
 _PUT_ALL = [getattr(NodeSpec, name).__set__ for name in NodeSpec.__slots__]
-_NO_OPTIONS = {"fn", "code", "blob", "order", "source", "inputs"}
+_NO_OPTIONS = {"fn", "code", "blob", "order", "source", "inputs", "preview_set_by"}
 _OPTIONS = frozenset(f.name for f in fields(NodeSpec) if f.name[0] != "_") - _NO_OPTIONS
 DEFAULTS: Mapping[str, Any] = {
     f.name: f.default if f.default_factory is MISSING else f.default_factory() for f in fields(NodeSpec)

@@ -930,6 +930,7 @@ class ProposalRevised(Event):
         repeated: The new `Electorate.repeated`.
         often_rerun: The new `Electorate.often_rerun`.
         acting_tasks: Further `Electorate.acting_tasks`, since an agent may have got other tools.
+        exposed: Further `Electorate.exposed`, since a model may have taken an agent's place.
     """
 
     proposal: str
@@ -942,6 +943,7 @@ class ProposalRevised(Event):
     repeated: tuple[str, ...] = ()
     often_rerun: tuple[str, ...] = ()
     acting_tasks: tuple[str, ...] = field(default=(), kw_only=True)
+    exposed: tuple[str, ...] = field(default=(), kw_only=True)
 
 
 @record

@@ -100,6 +100,7 @@ class Seat:
     never_votes   nobody casts a ballot for it, not even by hand, so no vote by weight waits for it
     does          what it does, if it takes tasks in words
     acts_unasked  it has a tool that can act without a vote, so an agent's task for it needs a person
+    conditional_tools  its actions whose `approve=` is a function. The card of a task for it names them
     """
 
     id: str
@@ -133,6 +134,7 @@ class Seat:
     never_votes: bool = field(default=False, repr=False, kw_only=True)
     does: str = field(default="", repr=False, kw_only=True)
     acts_unasked: bool = field(default=False, repr=False, kw_only=True)
+    conditional_tools: tuple[str, ...] = field(default=(), repr=False, kw_only=True)
 
     @property
     def is_built_in(self) -> bool:

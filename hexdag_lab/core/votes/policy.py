@@ -117,6 +117,7 @@ class Electorate:
             would drop. They need a person's vote.
         often_rerun: The nodes that the same agent has made run again three times in that way. They need one too.
         tool: The name of the tool, if the vote is on a call. Empty before 0.10.
+        exposed: The nodes with `preview=False` whose results an agent's change gives to a model. They need a person.
     """
 
     seats: tuple[Seat, ...]
@@ -149,6 +150,7 @@ class Electorate:
     often_rerun: tuple[str, ...] = ()
     acting_tasks: tuple[str, ...] = field(default=(), kw_only=True)
     tool: str = field(default="", kw_only=True)
+    exposed: tuple[str, ...] = field(default=(), kw_only=True)
 
 
 Ballots = dict[str, Ballot]

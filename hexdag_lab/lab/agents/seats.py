@@ -68,6 +68,7 @@ def seat_of(agent: Agent, shipping: Shipping, keys: Keys, desk: str = "") -> Sea
         no_foreign_code=getattr(agent.experiment, "no_foreign_code", False) is True,
         holds=agent.held_events, votes_by=_votes_by(agent.vote), goal=_goal_of(agent),
         replies=stored_function(agent.reply, agent.id, shipping), plans=agent.plans, reads=node_names(agent.reads),
+        conditional_tools=tuple(getattr(agent.run, "conditional_tools", ())),
         desk=desk if is_called else "", never_votes=never_votes, **_silence(agent),
         does=encodable(masked_text(agent.does)), acts_unasked=getattr(agent.run, "acts_unasked", False) is True,
     )  # fmt: skip

@@ -40,6 +40,17 @@ def has_unasked_action(tools: Iterable[Any]) -> bool:
     return any(options.read_only is not True and not options.approve for options in marks)
 
 
+def conditional_tools(tools: Iterable[Any]) -> tuple[str, ...]:
+    """Return the names of the actions whose `approve=` is a function, which may let a call run without a vote."""
+    names = []
+    for tool in tools:
+        for name, function in (_functions_of(tool) or {}).items():
+            options = options_of(function) or ToolOptions()
+            if options.read_only is not True and callable(options.approve):
+                names.append(name)
+    return tuple(sorted(names))
+
+
 def _functions_of(tool: Any) -> dict[str, Any] | None:
     """Return the functions that a tool or a toolset calls, by name; None if it is neither."""
     kinds = {kind.__name__ for kind in type(tool).__mro__ if kind.__module__.startswith("pydantic_ai.")}

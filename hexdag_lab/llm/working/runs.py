@@ -23,7 +23,7 @@ from hexdag_lab.worker.reporter.agent_link import AgentLink
 from hexdag_lab.worker.surroundings.notices import warn_user
 
 from .note_reader import NoteReader, notes_text
-from .own_tools import has_unasked_action
+from .own_tools import conditional_tools, has_unasked_action
 
 _log = logging.getLogger(__name__)
 RUN = f"""{RULES}
@@ -102,6 +102,10 @@ class Works(Runs):
     @property
     def acts_unasked(self) -> bool:
         return has_unasked_action(self.tools)
+
+    @property
+    def conditional_tools(self) -> tuple[str, ...]:
+        return conditional_tools(self.tools)
 
     async def _answer(
         self, question: ModelQuestion, given: WholeInputs, warn: Callable[[str], None], reader: NoteReader

@@ -125,7 +125,7 @@ class Shipping:
     def _prepared(self, spec: NodeSpec) -> NodeSpec:
         check_params(spec.name, spec.params)
         if not self.previews and spec.preview is None and spec.fn is not None:
-            return spec.but(preview=False)
+            return spec.but(preview=False, preview_set_by="lab")
         return spec
 
     def _ship(self, spec: NodeSpec, checked_blobs: set[str]) -> NodeSpec:

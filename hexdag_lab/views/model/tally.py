@@ -159,6 +159,7 @@ def risk(state: RunState, proposal: Proposal) -> Risk:
         "has code or values that cannot be shown": reviewed.diff.unseen,
         "changes how the run is scored": reviewed.objective and reviewed.objective.warns,
         "sets a result by hand": set_by_hand(change),
+        "gives a model a hidden result": electorate is not None and electorate.exposed,
         "runs code that an agent wrote": risky.intersection(reviewed.new_code),
         "runs a high-risk operation": risky and not reviewed.new_code and change.added,
         "scores worse than the run": proposal.evidence is not None and not proposal.evidence.good,

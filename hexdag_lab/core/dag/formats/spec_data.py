@@ -31,7 +31,7 @@ _PLAIN_DEFAULTS = tuple(DEFAULTS[name] for name in PLAIN_FIELDS)
 _FIELDS = frozenset(
     {"!", "name", "code", "params", "requires", "after", "cost", "in_model", "out_model", *CALLBACKS, *PLAIN_FIELDS}
 ) | {"inputs"}
-_OF_RECORDS = frozenset({"ordered", "source", "sources"})  #: fields that only the journal has
+_OF_RECORDS = frozenset({"ordered", "source", "sources", "hidden"})  #: fields that only the journal has
 
 
 def code_to_data(code: Code) -> dict[str, Any]:
@@ -63,14 +63,15 @@ def spec_to_data(
     """A spec as JSON-able data: for the journal, or for a graph file if `code` is given to write its code.
 
     Its source is left out, unless there is a table for it."""
-    marked, code = code is None and spec.order, code or code_to_record
+    is_record = code is None
+    code = code or code_to_record
     data: dict[str, Any] = {"name": spec.name, "code": code(spec.code)}
     if spec.params:
         data["params"] = encode_data(dict(spec.data))
     if sources is not None and spec.source is not None:
         data["source"] = sources.index(spec.source)
-    if marked:
-        data["ordered"] = True
+    if is_record:
+        data |= _marks_for_journal(spec)
     if spec.requires:
         data["requires"] = sorted(spec.requires)
     if spec.deps:
@@ -90,6 +91,11 @@ def spec_to_data(
             if value != default:
                 data[name] = list(value) if isinstance(value, tuple) else value
     return data
+
+
+def _marks_for_journal(spec: NodeSpec) -> dict[str, bool]:
+    marks = {"ordered": spec.order, "hidden": spec.hides_result}
+    return {name: True for name, is_set in marks.items() if is_set}
 
 
 Fit = Callable[[dict[str, Any], Code, str], dict[str, Any]]
@@ -121,6 +127,7 @@ def spec_from_data(
             out_model=_model(data, "out_model"),
             order=None if from_file or data.get("ordered") else b"",
             source=sources[data["source"]] if "source" in data else None,
+            preview=False if data.get("hidden") else None,
             **more,
         )
     except DagError:

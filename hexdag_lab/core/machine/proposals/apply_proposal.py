@@ -44,6 +44,7 @@ from .checks import CHECKS, examine
 from .conflicts import cause_of, conflict_over_subgraph_name, next_step, rival_of
 from .electorate import acting_tasks
 from .generated_names import free_names
+from .hidden_results import exposed_results
 from .impact import busy, discards_unforeseen_work
 from .late_inputs import with_rerun_risks
 from .new_code import with_late_nodes, with_present_code
@@ -256,6 +257,7 @@ def _restart_vote(
         repeated=electorate.repeated,
         often_rerun=electorate.often_rerun,
         acting_tasks=acting_tasks(step.state, proposal),
+        exposed=exposed_results(step.state, rebased, proposal.by),
     )
     step.effects += missing_votes(step.state.proposals[proposal.id])
 
@@ -275,7 +277,7 @@ def _needed_new_vote(step: Step, proposal: Proposal, rebased: Changeset, effect:
     is_loss_foreseen = sends_note and effect.cost <= proposal.electorate.cost
     if not is_loss_foreseen and (new_vote := vote_on_larger_effect(proposal, rebased, effect)):
         return new_vote
-    return _vote_on_new_risk(step.state, proposal, effect)
+    return _vote_on_new_risk(step.state, proposal, rebased, effect)
 
 
 def _why_ballots_fall_short(step: Step, proposal: Proposal, rebased: Changeset, effect: Effect) -> str:
@@ -304,7 +306,7 @@ def _why_ballots_fall_short(step: Step, proposal: Proposal, rebased: Changeset, 
     return ""
 
 
-def _vote_on_new_risk(state: RunState, proposal: Proposal, effect: Effect) -> NewVote | None:
+def _vote_on_new_risk(state: RunState, proposal: Proposal, rebased: Changeset, effect: Effect) -> NewVote | None:
     """Return a new vote among the human voters, if an agent's change has become risky since its vote opened."""
     old_electorate = proposal.electorate  # it lists the risks that the voters were shown
     assert old_electorate is not None
@@ -316,6 +318,11 @@ def _vote_on_new_risk(state: RunState, proposal: Proposal, effect: Effect) -> Ne
     if repeated_nodes:
         why = f"{', '.join(repeated_nodes)} would now run again, and has side effects or was set by hand"
         return NewVote(why, people)
+    exposed_nodes = [
+        name for name in exposed_results(state, rebased, proposal.by) if name not in old_electorate.exposed
+    ]
+    if exposed_nodes:
+        return NewVote(f"a model would now get the hidden result of {', '.join(exposed_nodes)}", people)
     # Two risks remain, and any person's yes covers both: an agent that keeps making a node run again, and a task for an
     # agent that can act without a vote.
     if any(ballot.choice is Choice.APPROVE for ballot in proposal.ballots_of_people):

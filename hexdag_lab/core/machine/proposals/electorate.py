@@ -24,6 +24,7 @@ from hexdag_lab.core.votes.policy import Electorate, Verdict
 from hexdag_lab.core.votes.trust import Earned
 
 from .deciders import rule_keepers
+from .hidden_results import exposed_results
 from .late_inputs import has_side_effects, with_rerun_risks
 from .other_results import reverted
 from .outcomes import trust_now
@@ -109,6 +110,7 @@ def electorate_of_change(state: RunState, proposal: Proposal) -> Electorate:
         # `new_prompts` and `acting_tasks` are subsets of `risky`. They tell the voters why a node is risky.
         new_prompts=tuple(name for name in risky_nodes if _gets_only_prompts(state, proposal, name)),
         acting_tasks=acting_tasks(state, proposal),
+        exposed=exposed_results(state, proposal.changeset, proposal.by),
         measured=study_evidence is not None,
         fixes_file=proposal.fix is not None,
     )
@@ -180,7 +182,7 @@ def _with_authors(state: RunState, electorate: Electorate, authors: tuple[str, .
     people = {seat.id for seat in electorate.seats if seat.human}
 
     def decides_alone(name: str) -> bool:
-        own = replace(electorate, proposer=name, risky=(), measured=False)
+        own = replace(electorate, proposer=name, risky=(), exposed=(), measured=False)
         return state.policy.evaluate({}, own, own.opened_at).verdict in (Verdict.YES, Verdict.NONE)
 
     found = tuple(name for name in authors if name in people and not decides_alone(name))

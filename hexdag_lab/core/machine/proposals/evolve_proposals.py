@@ -141,6 +141,7 @@ def revised(state: RunState, event: ev.ProposalRevised) -> RunState:
         often_rerun=event.often_rerun,
         risky=tuple(dict.fromkeys((*old.electorate.risky, *event.acting_tasks))),
         acting_tasks=tuple(dict.fromkeys((*old.electorate.acting_tasks, *event.acting_tasks))),
+        exposed=tuple(dict.fromkeys((*old.electorate.exposed, *event.exposed))),
     )
     kept = tuple(ballot for ballot in old.ballots if event.asks and ballot.voter not in event.asks)
     voided = tuple(ballot.voter for ballot in old.ballots if ballot.present and ballot not in kept)
@@ -190,6 +191,7 @@ def proposal_renamed(state: RunState, event: ev.ProposalRenamed) -> RunState:
             touches=new_names(old.electorate.touches),
             risky=new_names(old.electorate.risky),
             acting_tasks=new_names(old.electorate.acting_tasks),
+            exposed=new_names(old.electorate.exposed),
         ),
     )
 

@@ -143,6 +143,8 @@ def why_person(electorate: Electorate) -> str:
         return "it changes a file"
     if electorate.measured:
         return "it comes from a study"
+    if electorate.exposed:
+        return f"a model would get the hidden result of {', '.join(electorate.exposed)}"
     if electorate.risky:
         what = "an agent has changed a prompt" if electorate.risky == electorate.new_prompts else "high risk"
         if electorate.risky == electorate.acting_tasks:
@@ -242,7 +244,7 @@ def deadline_of(policy: Policy, electorate: Electorate, after: float = -inf) -> 
 def _needs_person(electorate: Electorate) -> bool:
     if electorate.rule_keepers or (electorate.changes_queue and electorate.needs_person):
         return True
-    if electorate.repeated or electorate.often_rerun:
+    if electorate.repeated or electorate.often_rerun or electorate.exposed:
         return True
     return bool(electorate.wakes or electorate.risky or electorate.measured or electorate.fixes_file)
 
