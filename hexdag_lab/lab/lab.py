@@ -65,6 +65,7 @@ from . import proposal as proposal_api
 from . import question as question_api
 from . import queue as queue_api
 from .agents.invitation import Invitation, command_of, invite, seat_guests
+from .agents.replaced import warn_of_old_attempts
 from .agents.seats import seated, seats_of
 from .connection import followed_by, registry
 from .connection.client import LabClient
@@ -737,6 +738,9 @@ class Lab:
 
         Its functions are called in this process while the process lives, even if another one leads the lab.
 
+        It replaces an agent of the same name. Attempts that have begun end with the earlier agent, and a warning names
+        them if the two differ. After a restart, add your agents before you call `attach` or `live`.
+
         Args:
             agent: An `Agent`, a `HumanAgent` or an `LLMAgent`.
             past: Whether it first gets the earlier events of these runs, in order. `context.past` is true for them.
@@ -762,6 +766,7 @@ class Lab:
         for run in unfinished:
             connection.command(run, joins)
             queue_refusals.warn_of_holds(connection.feed(run).state, [agent.id])
+            warn_of_old_attempts(connection.feed(run).state, agent.id)
         experimenters.keep_experimenting(connection)
         if late and agent.on_event is not None and not past and in_kernel():
             print(

@@ -40,6 +40,7 @@ from hexdag_lab.runtime.journal.run_list import check_not_being_deleted, deletio
 
 from . import file_check
 from .agents.invitation import seat_guests, share_catalog
+from .agents.replaced import warn_of_old_attempts
 from .agents.seats import seats_of
 from .connection import pinning
 from .connection.connection import Connection
@@ -228,7 +229,6 @@ def attach(connection: Connection, run_id: str) -> None:
     connection.check_open()
     _adopt(connection, run_id, hold=True)
     use_models(connection, run_id)
-    connection.resume(run_id)
     connection.held.add(run_id)
     for study in study_opening.opened(connection.feed(run_id).state):
         with suppress(Refused):  # the run was imported without it
@@ -260,15 +260,19 @@ def _adopt(connection: Connection, run_id: str, *, hold: bool = False) -> None:
     if hold:
         connection.surroundings.hold(run_id)
     connection.client.desk.catalog = connection.catalog
-    connection.run(connection.client.adopt(run_id, connection.owner.id), 60)
+    seats = tuple(seat for seat in seats_of(connection) if seat.id in connection.agents) if connection.agents else ()
+    connection.run(connection.client.adopt(run_id, connection.owner.id, seats), 60)
+    if hold:
+        connection.resume(run_id, seats)
     if connection.leads or connection.agents:
         connection.held.add(run_id)
     state = connection.read(run_id)
     if (damage := connection.feed(run_id).damage) is not None:  # its readable part can be as long as the summary says
         raise damage
-    for seat in seats_of(connection) if connection.agents and not state.finished else ():
-        if seat.id in connection.agents and state.seats.get(seat.id) != seat:
+    for seat in () if state.finished else seats:
+        if state.seats.get(seat.id) != seat:  # the run had a leader already
             connection.command(run_id, ms.Join(time.time(), seat))
+            warn_of_old_attempts(connection.feed(run_id).state, seat.id)
 
 
 def standings(connection: Connection, agents: Iterable[str]) -> dict[str, Standing]:

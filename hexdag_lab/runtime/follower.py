@@ -26,6 +26,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.region import Region
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.runs.worker import Worker
+from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.ports import CommitRefused, Store, StoreAway
 
 from .agents.agent_runner import AgentFunctions, AgentRunner, Door
@@ -155,7 +156,7 @@ class Remote:
         """Always False, because a follower leads no run."""
         return False
 
-    async def adopt(self, run: str, by: str) -> None:
+    async def adopt(self, run: str, by: str, seats: tuple[Seat, ...] = ()) -> None:
         """Does nothing, because the leader continues the run."""
 
     async def keep_results(self, tell: Tell) -> None:

@@ -34,6 +34,7 @@ from .case_tests import reports as job_reports
 from .case_tests import start as test_start
 from .discussion import goal_checks, turns
 from .execution import attempt_failures, attempts, changed_files, locks, lost_results, run_control, shards
+from .execution.replaced_agents import queued_with_old_agent
 from .model_calls import grants
 from .proposals import (
     advice,
@@ -262,14 +263,19 @@ def _join(step: Step, m: ms.Join) -> None:
     """Adds a person or an agent to the run, or updates its seat, and involves it in open votes and plans."""
     if (dropped := signatures.key_dropped(step.state, m.seat)) is not None:
         return step.reply(dropped)
+    _take_seat(step, m)
+    return step.reply(m.seat.id)
+
+
+def _take_seat(step: Step, m: ms.Join) -> None:
     away = m.seat.hooks is not None and m.seat.id not in step.state.hooks  # as after an Attach without it
     if (step.state.seats.get(m.seat.id) != m.seat or away or m.past) and not step.state.finished:
         step.emit(ev.SeatTaken, seat=m.seat, past=m.past)
         opening.tell_studies(step, m)
         proposals.add_reviewer(step, m.seat)
         holding.take_back_ahead(step, m.seat)
+        step.take_back(queued_with_old_agent(step.state, m.seat.id), f"{m.seat.id} was added again")
         turns.ask_late_planner(step, m.seat)
-    return step.reply(m.seat.id)
 
 
 def _leave(step: Step, m: ms.Leave) -> None:
@@ -298,6 +304,9 @@ def _attach(step: Step, m: ms.Attach) -> None:
     unused += tuple(item[:2] for item in step.state.unstored)
     if unused:
         step.emit(ev.ResultsLost, nodes=unused)
+    for seat in m.seats:
+        if step.state.seats.get(seat.id) != seat and signatures.key_dropped(step.state, seat) is None:
+            _take_seat(step, ms.Join(m.at, seat))
     return step.reply(step.state.run)
 
 

@@ -48,6 +48,7 @@ from .execution.evolve_execution import (
 from .execution.holds import HOLDS, enqueue_freed_nodes, with_new_time
 from .execution.pruning import results_pruned
 from .execution.readiness import lacks, non_cleanup_dependents, recount_upstreams, with_downs
+from .execution.replaced_agents import runner_of
 from .execution.skipped_inputs import outdate_dependents
 from .model_calls.evolve_calls import CALL_FOLLOW_UPS, CALLS
 from .model_calls.ledger import CallLedger
@@ -319,7 +320,7 @@ def _submitted(state: RunState, event: ev.AttemptsSubmitted) -> RunState:
 
 def _submitted_record(state: RunState, name: str, fence: int) -> NodeRecord:
     """Return a node's record for its new submission `fence`."""
-    record = state.nodes[name]
+    record, spec = state.nodes[name], state.dag.entries[name].spec
     # Keep the number of starts of the last few submissions, so that a late report of a start is not counted twice.
     earlier_starts: tuple[int, ...] = ()
     if record.fence:  # with a fence of 0, the node was never submitted
@@ -328,7 +329,8 @@ def _submitted_record(state: RunState, name: str, fence: int) -> NodeRecord:
         submitted=True,
         fence=fence,
         earlier=earlier_starts,
-        code=state.dag.entries[name].spec.code.digest.hex(),
+        code=spec.code.digest.hex(),
+        runner=runner_of(state, spec.agent),
         reuse=with_attempt_recipe(state, name),  # for the cache: the code and inputs of this attempt
         chained=record.unmet > 0,  # it waits in the pool for an upstream
         saw=record.sees or state.version,  # the version in its `ctx.dag`, which stays the same after a wait

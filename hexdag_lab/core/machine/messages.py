@@ -415,9 +415,11 @@ class MarkFiles(_Sent):
 class Attach(_Order):
     """A controller takes over a run whose controller has ended: everything in the old pool is lost.
 
-    `absent`: agents whose functions cannot be loaded in this process."""
+    `absent`: agents whose functions cannot be loaded in this process. `seats`: those of the agents that were added
+    to the lab. They join in the same step, or the run would first go on with the stored agents."""
 
     absent: tuple[str, ...] = ()
+    seats: tuple[Seat, ...] = ()
 
 
 @record
@@ -718,8 +720,8 @@ class Suspended(_OfAttempt):
     gave_up: str = ""
 
 
-Closing = Literal["", "stop", "new_key", "shrink"]
-"""Why an attempt should end: its leader or its worker stops, it has an old key, or its cluster could shrink."""
+Closing = Literal["", "stop", "new_key", "new_agent", "shrink"]
+"""Why an attempt should end: its leader or worker stops, it has an old key or agent, or its cluster could shrink."""
 
 
 @record

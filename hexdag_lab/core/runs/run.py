@@ -130,6 +130,7 @@ class NodeRecord(NamedTuple):
     had_result  a change has dropped a result of it, so an attempt from then on runs it again
     notes      what people have said to it with `run.steer`, and what it has read of that
     was_skipped  a change has ended its skip, so the nodes below may have results that were made without its value
+    runner     identifies the `run` function that its agent had at the latest submission
     """
 
     state: NodeState = N.WAITING
@@ -180,6 +181,7 @@ class NodeRecord(NamedTuple):
     had_result: bool = False
     notes: NodeNotes = NO_NOTES
     was_skipped: bool = False
+    runner: str = ""
 
     @property
     def live_spread(self) -> ShardTable | None:

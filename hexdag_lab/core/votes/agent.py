@@ -101,6 +101,7 @@ class Seat:
     does          what it does, if it takes tasks in words
     acts_unasked  it has a tool that can act without a vote, so an agent's task for it needs a person
     conditional_tools  its actions whose `approve=` is a function. The card of a task for it names them
+    runs_by       identifies its `run` function with its tools and settings, in any process
     """
 
     id: str
@@ -135,6 +136,7 @@ class Seat:
     does: str = field(default="", repr=False, kw_only=True)
     acts_unasked: bool = field(default=False, repr=False, kw_only=True)
     conditional_tools: tuple[str, ...] = field(default=(), repr=False, kw_only=True)
+    runs_by: str = field(default="", repr=False, kw_only=True)
 
     @property
     def is_built_in(self) -> bool:

@@ -15,6 +15,8 @@ from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.base.field_types import encodable
 from hexdag_lab.core.base.secrets import masked_text
 from hexdag_lab.core.base.wording import shortened
+from hexdag_lab.core.dag.code.identity.full_digest import FullDigest
+from hexdag_lab.core.dag.code.identity.reading import Reading
 from hexdag_lab.core.votes.agent import EXECUTOR, Role, Seat, weight_of
 from hexdag_lab.core.votes.ballot import Choice
 from hexdag_lab.lab.connection.connection import Connection
@@ -71,6 +73,7 @@ def seat_of(agent: Agent, shipping: Shipping, keys: Keys, desk: str = "") -> Sea
         conditional_tools=tuple(getattr(agent.run, "conditional_tools", ())),
         desk=desk if is_called else "", never_votes=never_votes, **_silence(agent),
         does=encodable(masked_text(agent.does)), acts_unasked=getattr(agent.run, "acts_unasked", False) is True,
+        runs_by=_runs_by(agent.run),
     )  # fmt: skip
 
 
@@ -92,6 +95,13 @@ def _votes_by(vote: Callable[..., Any] | None) -> str:
         except (OSError, TypeError, SyntaxError, TokenError):  # it has no file, or that was edited since
             basis = getattr(definition, "__qualname__", "")
     return hash_of(basis)[:8].hex()
+
+
+def _runs_by(run: Callable[..., Any] | None) -> str:
+    """Identify how an agent runs nodes. Its pickle would not do, because that differs each time that a cell has run."""
+    if run is None:
+        return ""
+    return FullDigest(run, Reading()).digest()[:8].hex()
 
 
 def _silence(agent: Agent) -> dict[str, Any]:

@@ -10,6 +10,7 @@ from hexdag_lab.core.machine.messages import Message
 from hexdag_lab.core.runs.region import Region
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.runs.worker import Worker
+from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.runtime.agents.agent_runner import AgentFunctions, AgentRunner
 from hexdag_lab.runtime.artifacts.results import Tell
 from hexdag_lab.runtime.journal.store_schema import LeaderRequest
@@ -57,8 +58,8 @@ class LabClient(Protocol):
     async def presence(self) -> str:
         """Return the name of a lease that this process holds until it closes the lab."""
 
-    async def adopt(self, run: str, by: str) -> None:
-        """Continue a run of the store, if this process leads."""
+    async def adopt(self, run: str, by: str, seats: tuple[Seat, ...] = ()) -> None:
+        """Continue a run of the store, if this process leads. `seats` join it before any of its nodes starts."""
 
     async def look(self, run: str) -> None:
         """Show a run of the store as its journal has it now."""

@@ -24,6 +24,7 @@ from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.machine.messages import DECISIONS, Message, Propose, StartRun
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.model_calls import Models
+from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.core.votes.signed import LIFETIME
 from hexdag_lab.lab.kernel import current_shell
 from hexdag_lab.lab.lazy_results import UnreadResults
@@ -240,10 +241,10 @@ class Connection:
         if self.shares:
             self.run(self._succession.add(run))
 
-    def resume(self, run: str) -> None:
-        """In a notebook, ask the leader to continue a run that an earlier one has left."""
+    def resume(self, run: str, seats: tuple[Seat, ...] = ()) -> None:
+        """In a notebook, ask the leader to continue a run that an earlier one has left. `seats` join it first."""
         if self.shares:
-            self.run(self._succession.resume(run))
+            self.run(self._succession.resume(run, seats))
 
     def _decide_if_leaderless(self, queue: str, command: Message | None) -> Any:
         """Journal a command for a queue that nobody leads, and return its answer. Returns None if it has a leader.

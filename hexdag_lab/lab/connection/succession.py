@@ -13,6 +13,7 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 
 from hexdag_lab.core.base.errors import HexdagError, Refused, StoreUnavailable
+from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.ports import Store
 from hexdag_lab.runtime.follower import Remote
 from hexdag_lab.runtime.journal import store_schema
@@ -56,11 +57,11 @@ class Succession:
         """Undo `add`."""
         self._asked.pop(run, None)
 
-    async def resume(self, run: str) -> None:
+    async def resume(self, run: str, seats: tuple[Seat, ...] = ()) -> None:
         """Ask the leader once to continue a run that an earlier leader has left. Raises `Refused` if it cannot."""
         leader = await lasting_leader(self._store)
         if leader is not None and not await led(self._store, run):
-            await self._ask(run, leader)
+            await self._ask(run, leader, seats)
 
     async def check(self) -> None:
         """Take the lead if it was left, or ask a new leader to continue the runs."""
@@ -78,11 +79,12 @@ class Succession:
                 _log.warning("run %s cannot continue: %s", run, refused)
             self._asked[run] = term
 
-    async def _ask(self, run: str, leader: str) -> None:
+    async def _ask(self, run: str, leader: str, seats: tuple[Seat, ...] = ()) -> None:
         """Ask a leader to continue a run, and wait until it has answered or left."""
         if not isinstance(remote := self._client(), Remote):
             return
-        answer = asyncio.wrap_future(remote.command(run, store_schema.ContinueRun(leader=leader, by=self._owner)))
+        request = store_schema.ContinueRun(leader=leader, by=self._owner, seats=seats)
+        answer = asyncio.wrap_future(remote.command(run, request))
         try:
             while not (await asyncio.wait([answer], timeout=POLL_INTERVAL))[0]:
                 if await self._store.holder(store_schema.LEADER) != leader:

@@ -11,6 +11,7 @@ from hexdag_lab.core.base.codec import record
 from hexdag_lab.core.base.errors import REFUSALS, NotAllowed, Refused, SchemaError
 from hexdag_lab.core.base.serial import dumps, loads
 from hexdag_lab.core.machine.messages import ANSWERS, COMMANDS, AnswerQuestion, CastBallot, Message, Propose
+from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.ports import SHARED
 
 from .hmac_key import HmacKey
@@ -218,6 +219,7 @@ class ContinueRun:
 
     leader: str
     by: str
+    seats: tuple[Seat, ...] = ()  #: those that join the run before any of its nodes starts
 
 
 @record

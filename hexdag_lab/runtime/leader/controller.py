@@ -36,6 +36,7 @@ from hexdag_lab.core.runs.region import Region
 from hexdag_lab.core.runs.surroundings import RunNotice
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.runs.worker import Worker
+from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.ports import Adapting, Pool, Regional, Store, StoreFull, writes_results
 from hexdag_lab.runtime.agents.agent_runner import AgentFunctions, AgentRunner, Door
 from hexdag_lab.runtime.agents.stored_catalog import load_catalog
@@ -373,9 +374,9 @@ class Controller:
 
     # -- runs of the store
 
-    async def adopt(self, run: str, by: str) -> None:
+    async def adopt(self, run: str, by: str, seats: tuple[Seat, ...] = ()) -> None:
         """Continue a run from its journal, because its controller has ended."""
-        await self._loader.adopt(run, by)
+        await self._loader.adopt(run, by, seats)
 
     async def look(self, run: str) -> None:
         """Show a run as its journal has it, without continuing it."""

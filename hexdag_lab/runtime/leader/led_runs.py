@@ -19,6 +19,7 @@ from hexdag_lab.core.machine.studies import opening as study_opening
 from hexdag_lab.core.machine.studies import requests as study_requests
 from hexdag_lab.core.runs.run import RESTING
 from hexdag_lab.core.studies.terms import parent_of
+from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.ports import Store, StoreAway
 from hexdag_lab.runtime.agents.agent_runner import AgentRunner
 from hexdag_lab.runtime.artifacts.shipping import Shipping
@@ -129,16 +130,18 @@ class RunLoader:
         #: by run, held while it is loaded, or changed without being loaded
         self.locks = defaultdict[str, asyncio.Lock](asyncio.Lock)
 
-    async def adopt(self, run: str, by: str) -> None:
-        """Continue a run whose controller has ended. A run and its unfinished studies are always led together."""
+    async def adopt(self, run: str, by: str, seats: tuple[Seat, ...] = ()) -> None:
+        """Continue a run whose controller has ended. A run and its unfinished studies are always led together.
+
+        `seats` join a run that is loaded now, before any of its nodes starts."""
         parent = parent_of(run)
-        await self._adopt(parent, by)
+        await self._adopt(parent, by, seats)
         for study in study_opening.opened(self._runs.states[parent]):
             if study == run:
-                await self._adopt_study(study, by)
+                await self._adopt_study(study, by, seats)
             elif study not in self._runs.states and await self._may_go_on(study):
                 try:
-                    await self._adopt_study(study, by)
+                    await self._adopt_study(study, by, seats)
                 except (Refused, SchemaError) as error:  # the run itself is whole
                     _log.warning("study %s cannot continue: %s", study, error)
         if run not in self._runs.states:
@@ -152,10 +155,10 @@ class RunLoader:
         )
         return rests is False or (rests is True and may_reopen)
 
-    async def _adopt_study(self, study: str, by: str) -> None:
+    async def _adopt_study(self, study: str, by: str, seats: tuple[Seat, ...]) -> None:
         """Load a study. Saved votes have counted in its run before that, so the run repeats what follows from them."""
         if study not in self._runs.states:
-            await self._adopt(study, by)
+            await self._adopt(study, by, seats)
             await asyncio.wrap_future(self._command(parent_of(study), ms.CatchUpStudy(time.time(), study)))
 
     async def _rests(self, run: str) -> bool | None:
@@ -163,13 +166,13 @@ class RunLoader:
         summary = await self._store.get(store_schema.summary(run))
         return None if summary is None else json.loads(summary.data)["status"] in RESTING
 
-    async def _adopt(self, run: str, by: str) -> None:
+    async def _adopt(self, run: str, by: str, seats: tuple[Seat, ...]) -> None:
         async with self.locks[parent_of(run)]:
-            attached = None if run in self._runs.states else await self._load(run, by)
+            attached = None if run in self._runs.states else await self._load(run, by, seats)
         if attached is not None:
             await asyncio.wrap_future(attached)
 
-    async def _load(self, run: str, by: str) -> Future[Any] | None:
+    async def _load(self, run: str, by: str, seats: tuple[Seat, ...]) -> Future[Any] | None:
         """Load a run. The future ends when it is attached."""
         await check_not_being_deleted(self._store, parent_of(run))
         summary = await self._store.get(store_schema.summary(run))
@@ -196,7 +199,7 @@ class RunLoader:
             self._runs.go_on(run)
             # The capacity that the pool reported to the last controller is outdated.
             self._inbox.put(InboxItem(run, self._runs.offered or ms.PoolChanged(time.time(), 0, 0, None)))
-        attached = self._command(run, ms.Attach(time.time(), by, absent))
+        attached = self._command(run, ms.Attach(time.time(), by, absent, seats))
         for item in waiting:  # in the same step: before a deadline that has passed since
             self._inbox.put(item)
         if not state.resting:
@@ -221,7 +224,7 @@ class RunLoader:
         answer: bool | Refused = True
         while request.leader == leader:
             try:
-                await self.adopt(item.run, request.by)
+                await self.adopt(item.run, request.by, request.seats)
             except StoreAway:
                 await asyncio.sleep(AGAIN)
                 continue

@@ -8,6 +8,7 @@ from typing import Any
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.budget.case_costs import RECENT_CASES, charge_stage, lower_limits
+from hexdag_lab.core.machine.execution.replaced_agents import stage_runners
 from hexdag_lab.core.machine.model_calls.evolve_calls import receipt_of, reservation_of
 from hexdag_lab.core.machine.proposals.evolve_proposals import signature_used
 from hexdag_lab.core.machine.state import RunState
@@ -184,6 +185,7 @@ def _walker_changed(state: RunState, e: ev.WalkerChanged) -> RunState:
     walker = queue.walkers.get(str(e.fence)) or Walker(e.fence, e.version, e.at)
     match e.change:
         case "submitted":
+            walker = walker._replace(runners=stage_runners(state, e.version))
             queue = queue.with_walker(walker)._replace(last_fence=e.fence)
         case "started":
             queue = queue.with_walker(walker._replace(worker=e.worker))

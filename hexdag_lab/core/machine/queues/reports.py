@@ -9,6 +9,7 @@ from hexdag_lab.core.machine import effects as ef
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.budget.item_limit import failure_before_stage
+from hexdag_lab.core.machine.execution.replaced_agents import has_old_agent
 from hexdag_lab.core.machine.model_calls import grants
 from hexdag_lab.core.machine.model_calls.paced_nodes import decide_pace
 from hexdag_lab.core.machine.state import RunState
@@ -47,6 +48,8 @@ def on_report(step: Step, m: ms.CallsReported) -> None:
     grants.record_ends(step, m.report)
     for end in () if of_cases is None else of_cases.ends:
         _end_stage(step, end)
+    if m.closing != "stop" and submitted is not None and has_old_agent(step.state, submitted):
+        m = replace(m, closing="new_agent")
     if m.closing:
         m = replace(m, closing=closing.reason_to_close(step.state, _walker_of(step.state, m), m.closing))
     repeated = answer_repeats(step, m.report)

@@ -33,6 +33,7 @@ class Walker(NamedTuple):
         worker: Empty until it has started.
         cases: The keys of those that it holds. `running` has those of them that take a place.
         at_once: As in its reports; 0 until it has loaded its code.
+        runners: By agent, what identifies the `run` function that its stages use.
     """
 
     fence: int
@@ -43,6 +44,7 @@ class Walker(NamedTuple):
     running: frozenset[str] = frozenset()
     at_once: int = 0
     is_closing: bool = False
+    runners: FrozenDict[str] = FrozenDict()
 
 
 class LoadFailure(NamedTuple):

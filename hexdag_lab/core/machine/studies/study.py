@@ -143,6 +143,11 @@ def _agent_reports(step: Step, m: ms.ExperimenterAbsent | ms.ExperimenterDone | 
     return step.reply(True)
 
 
+def _take_seat(step: Step, seat: Seat) -> None:
+    if step.state.seats.get(seat.id) != _silent(seat) and not step.state.resting:
+        step.emit(ev.SeatTaken, seat=_silent(seat))
+
+
 def _command(step: Step, m: ms.Message) -> None:
     """Handles the general commands that a study takes: attach, charge, join and leave. Refuses any other."""
     state = step.state
@@ -151,11 +156,12 @@ def _command(step: Step, m: ms.Message) -> None:
             experiments.take_back(step, from_pool=False)
             if not state.resting:
                 step.emit(ev.StudyAttached, by=m.by)
+            for seat in m.seats:  # they have joined its run before it was loaded
+                _take_seat(step, seat)
         case ms.ChargeExperimenter():
             step.emit(ev.ExperimenterCharged, agent=m.agent, total=m.total)
         case ms.Join():
-            if state.seats.get(m.seat.id) != _silent(m.seat) and not state.resting:
-                step.emit(ev.SeatTaken, seat=_silent(m.seat))
+            _take_seat(step, m.seat)
         case ms.Leave():
             if m.agent != state.owner and not state.resting:
                 step.emit(ev.SeatLeft, agent=m.agent, by=m.by)
