@@ -20,11 +20,11 @@ NODE := PATH="$(CURDIR)/$(BIN):$$PATH" node
 # The tests start hundreds of processes. Where Python must not keep what it has compiled, each compiles all of it again.
 export PYTHONDONTWRITEBYTECODE :=
 # See .ci/quick-start.pth. And idle threads of OpenMP and OpenBLAS sleep, or they would spin on another test's core.
-test test-always test-changed test-all: export QUICK_PYTHON_START := 1
-test test-always test-changed test-all test-deep local-llm: export OMP_WAIT_POLICY := PASSIVE
-test test-always test-changed test-all test-deep: export OPENBLAS_THREAD_TIMEOUT := 4
+test test-always test-drawn test-changed test-all: export QUICK_PYTHON_START := 1
+test test-always test-drawn test-changed test-all test-deep local-llm: export OMP_WAIT_POLICY := PASSIVE
+test test-always test-drawn test-changed test-all test-deep: export OPENBLAS_THREAD_TIMEOUT := 4
 
-.PHONY: help install demo test lint test-all test-always test-changed test-deep test-training test-model-clients test-frameworks \
+.PHONY: help install demo test lint test-all test-always test-drawn test-changed test-deep test-training test-model-clients test-frameworks \
 	test-stalled local-llm local-models docs format notebooks pythons bench soak screenshots lock clean node-modules bundles extension-check \
 	always-tier all-tiers deep-examples deep-slow deep-pythons deep-newest
 
@@ -66,17 +66,22 @@ $(BIN)/python -m pytest $(call DURATIONS,-alone) -m alone $(1) $(call tests-with
 	$(PYTEST) $(PROCESSES) -m "not alone and not local_llm" $(2) && { [ $$alone = 0 ] || [ $$alone = 5 ]; }
 endef
 
-# CI runs the next two targets after `make test`. tests/selection says which tests each has.
-test-always: always-tier notebooks ## the releases' stores and interfaces, the simulation and the tutorials
+# CI runs the next three targets after `make test`. tests/selection says which tests each has.
+test-always: always-tier notebooks ## the other tests that are not slow, the releases' stores, the simulation and the tutorials
 
-always-tier: install
+always-tier: node-modules
 	@sh .ci/packages
 	$(PYTEST) $(PROCESSES) --tier always $(ARGS)
 
+drawn = --tier drawn --changed-since="$(BASE)" $(ARGS)
+test-drawn: node-modules ## a tenth of the slow tests, by lot; BASE=COMMIT draws it
+	$(call alone-then-others,$(drawn),$(drawn))
+
 # $(call within,SECONDS): so many seconds of each of the MINUTES.
-within = --tier by-diff --changed-since="$(BASE)" --time-limit $$(($(or $(MINUTES),10) * $(1))) $(ARGS)
+within = --tier by-diff --changed-since="$(BASE)" --time-limit $$(($(or $(MINUTES),10) * $(1))) \
+	$(if $(ONLY_CHANGED),--only-changed) $(ARGS)
 # Work stealing would start each process in another part of the list, whatever the priorities.
-test-changed: node-modules ## the other tests by the diff, for MINUTES=10; BASE=COMMIT says since when
+test-changed: node-modules ## the other slow tests by the diff, for MINUTES=10; BASE=COMMIT says since when
 	@rm -f build/left-out.txt
 	$(call alone-then-others,$(call within,3),$(call within,57) --dist load --maxschedchunk 5)
 

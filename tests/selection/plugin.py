@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, get_args
 import pytest
 
 from tests.selection.changes import default_base, git
-from tests.selection.priority import GROUPS, Ranks, draw, draw_programs, priorities, rank_by_diff
+from tests.selection.priority import FIRST, GROUPS, Ranks, draw, priorities, rank_by_diff
 from tests.selection.tiers import Tier, may_hold, tier_of
 
 if TYPE_CHECKING:
@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 
 LEFT_OUT = "left out"
 LEFT_OUT_FILE = "build/left-out.txt"
+BASE = pytest.StashKey[str]()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -27,7 +28,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group.addoption("--tier", choices=get_args(Tier), help="run only this tier")
     group.addoption("--shard", type=parse_shard, help="run only this part of the tests, such as 2/4")
     group.addoption("--time-limit", type=float, help="run changed tests first, and start none after so many seconds")
-    group.addoption("--changed-since", help="the commit that --time-limit compares with")
+    group.addoption("--changed-since", help="the base: it draws the lot, and --time-limit compares with it")
+    group.addoption("--only-changed", action="store_true", help="with --time-limit, run only its first group")
 
 
 def parse_shard(text: str) -> tuple[int, int]:
@@ -38,7 +40,10 @@ def parse_shard(text: str) -> tuple[int, int]:
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    if config.option.time_limit is not None:
+    has_limit = config.option.time_limit is not None
+    needs_base = has_limit or config.option.tier in ("drawn", "by-diff")
+    config.stash[BASE] = find_base(config) if needs_base else ""
+    if has_limit:
         config.pluginmanager.register(TimeLimit(config))
 
 
@@ -62,7 +67,10 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
 
 @pytest.hookimpl(trylast=True)  # conftest.py adds marks
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    others = {item for item in items if not is_selected(item)}
+    deselect(config, items, {item for item in items if not is_selected(item)})
+
+
+def deselect(config: pytest.Config, items: list[pytest.Item], others: set[pytest.Item]) -> None:
     if others:
         config.hook.pytest_deselected(items=list(others))
         items[:] = [item for item in items if item not in others]
@@ -76,7 +84,7 @@ def is_selected(item: pytest.Item) -> bool:
             return False
     if options.tier:
         marks = {mark.name for mark in item.iter_markers()}
-        return tier_of(item.nodeid, marks) == options.tier
+        return tier_of(item.nodeid, marks, item.config.stash[BASE]) == options.tier
     return True
 
 
@@ -86,10 +94,11 @@ class TimeLimit:
     def __init__(self, config: pytest.Config) -> None:
         self._root = config.rootpath
         self._seconds: float = config.option.time_limit
-        self._base = find_base(config)
+        self._base = config.stash[BASE]
         # To read a large diff takes many seconds, so xdist's workers get the result.
         self._is_worker = hasattr(config, "workerinput")
         self._ranks: Ranks = config.workerinput["ranks"] if self._is_worker else rank_by_diff(self._root, self._base)
+        self._groups = GROUPS[: FIRST + 1] if config.option.only_changed else GROUPS
         self._deadline: float | None = None
         self._ran = Counter[str]()
         self._left_out: dict[str, str] = {}  #: the group of each test
@@ -99,10 +108,10 @@ class TimeLimit:
         node.workerinput["ranks"] = self._ranks
 
     @pytest.hookimpl(trylast=True)
-    def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
-        seed = git(self._root, "rev-parse", "HEAD")
-        ranks = self._ranks | draw_programs(self._root, seed)
-        by_id = priorities({item.nodeid: self._programs_of(item) for item in items}, ranks, seed)
+    def pytest_collection_modifyitems(self, config: pytest.Config, items: list[pytest.Item]) -> None:
+        by_id = priorities({item.nodeid: self._programs_of(item) for item in items}, self._ranks, self._base)
+        if config.option.only_changed:
+            deselect(config, items, {item for item in items if by_id[item.nodeid].group != FIRST})
         items.sort(key=lambda item: by_id[item.nodeid])
         for item in items:  # with xdist, only reports reach the process that prints
             item.user_properties.append(("group", GROUPS[by_id[item.nodeid].group]))
@@ -130,6 +139,10 @@ class TimeLimit:
     def pytest_report_teststatus(self, report: pytest.TestReport) -> tuple[str, str, str] | None:
         return (LEFT_OUT, "", "") if is_left_out(report) else None
 
+    def pytest_sessionfinish(self, session: pytest.Session, exitstatus: int) -> None:
+        if session.config.option.only_changed and exitstatus == pytest.ExitCode.NO_TESTS_COLLECTED:
+            session.exitstatus = pytest.ExitCode.OK  # a diff need not change a slow test
+
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
         terminalreporter.section(f"what fitted into {self._seconds:g} s")
         if self._base:
@@ -137,7 +150,7 @@ class TimeLimit:
         else:
             terminalreporter.line("Nothing counts as changed, because the history is missing. Use a full clone.")
         by_group = Counter(self._left_out.values())
-        for group in GROUPS:
+        for group in self._groups:
             terminalreporter.line(f"{group}: {self._ran[group]} ran, {by_group[group]} left out")
         if self._left_out and not self._is_worker:
             self._report_left_out(terminalreporter)

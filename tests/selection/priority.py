@@ -1,4 +1,4 @@
-"""The order of tests when the time may not suffice for all. The same commit always gives the same order."""
+"""The order of tests when the time may not suffice for all. The same base and diff give the same order."""
 
 from __future__ import annotations
 
@@ -49,8 +49,6 @@ ALSO_TESTED_IN = {
 }
 #: Whole programs, which tests get as parameters.
 PROGRAMS = ("tests/released/*/programs/*.py", "docs/*.md", "README.md")
-#: So many of them come first in each run. They import little directly, so a large diff would never leave them time.
-DRAWN_PROGRAMS = 5
 #: One generated or new file must not outweigh all other changes.
 MAX_LINES = 200
 #: Neighbours stay together, because they share fixtures such as a JupyterLab. Whole files would make a slice narrow.
@@ -84,12 +82,6 @@ def rank_by_diff(root: Path, base: str) -> Ranks:
     # The more urgent groups come later, and overwrite the others.
     ranks = {file: (group, weight) for group in weights for file, weight in weights[group].items()}
     return ranks | dict.fromkeys(_first_tests(root, changes), (FIRST, 1.0))
-
-
-def draw_programs(root: Path, seed: str) -> Ranks:
-    """Return the ranks of the programs whose turn it is, whatever has changed."""
-    programs = sorted(_paths(root, *PROGRAMS), key=lambda path: draw(f"{seed} {path}"))
-    return dict.fromkeys(programs[:DRAWN_PROGRAMS], (FIRST, 1.0))
 
 
 def _first_tests(root: Path, changes: Mapping[str, Change]) -> list[str]:

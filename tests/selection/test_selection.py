@@ -17,7 +17,6 @@ from tests.selection.priority import (
     OF_CHANGED_CODE,
     OF_IMPORTERS,
     OF_REWORDED,
-    draw_programs,
     priorities,
     rank_by_diff,
 )
@@ -47,7 +46,7 @@ def total(items):
 """
 PAGE = "Some words.\n```python\nprint(1)\n```\n"
 # In two pieces, or the Makefile would take this file for one with such tests.
-ALONE = "import pytest\n@pytest.mark." + "alone\ndef test_alone(): assert 50\n"
+ALONE = "import pytest\n@pytest.mark.slow\n@pytest.mark." + "alone\ndef test_alone(): assert 50\n"
 
 
 def write(root, path, text):
@@ -61,6 +60,10 @@ def commit(root):
     return git(root, "rev-parse", "HEAD")
 
 
+def draw_share(root, share):
+    write(root, "conftest.py", f"from tests.selection import tiers\ntiers.DRAWN_SHARE = {share}\n")
+
+
 @pytest.fixture
 def project(tmp_path):
     """A repository whose first commit is released."""
@@ -72,6 +75,7 @@ def project(tmp_path):
     write(root, "docs/page.md", PAGE)
     write(root, "tests/runtime/test_failover.py", ALONE)
     write(root, "pytest.ini", "[pytest]\naddopts = --import-mode=importlib -p xdist.plugin -p tests.selection.plugin")
+    draw_share(root, 0)  # the first commit's hash differs each time, and so would its lot
     write(root, ".gitignore", "__pycache__\nbuild\n")
     for name in ("bootstrap", "node-modules", "packages"):
         write(root, f".ci/{name}", "")
@@ -220,18 +224,9 @@ def first(count, tests, ranks, seed):
     return sorted(tests, key=priorities(dict.fromkeys(tests, ()), ranks, str(seed)).get)[:count]
 
 
-def test_the_slices_of_many_commits_reach_every_test():
+def test_the_slices_of_many_bases_reach_every_test():
     tests = [f"{FILE}::test_table[{case}]" for case in range(100)]
     assert {test for seed in range(100) for test in first(10, tests, {}, seed)} == set(tests)
-
-
-def test_each_commit_draws_a_few_programs_and_many_commits_draw_them_all(tmp_path):
-    programs = {"docs/page.md", *(f"tests/released/0ld/programs/{number}.py" for number in range(20))}
-    for program in programs:
-        write(tmp_path, program, "")
-    drawn = [draw_programs(tmp_path, str(seed)) for seed in range(50)]
-    assert set(map(len, drawn)) == {5}
-    assert set().union(*drawn) == programs
 
 
 def test_the_folder_that_has_changed_most_gets_most_of_the_time(project):
@@ -254,13 +249,13 @@ def test_changed_tests_run_first_then_those_of_changed_code_then_of_its_importer
     write(project, "hexdag_lab/worker/sums.py", MODULE.replace("sum(", "max("))
     _, changed, *rest = passed(make(project, "test-changed"))
     assert changed == "tests/worker/test_it.py::test_fixture"
-    assert [test.split("/")[1] for test in rest] == ["worker"] * 4 + ["lab"] * 5 + ["views"] * 3
+    assert [test.split("/")[1] for test in rest] == ["worker"] * 2 + ["lab"] * 3 + ["views"] * 3
 
 
 @pytest.mark.slow
 def test_a_test_has_the_rank_of_the_page_that_it_runs(project):
     pages = "[Path(name).absolute() for name in ('old.md', 'new.md')]"
-    table = f"@pytest.mark.parametrize('page', {pages})\ndef test_page(page): ..."
+    table = f"@pytest.mark.slow\n@pytest.mark.parametrize('page', {pages})\ndef test_page(page): ..."
     write(project, "tests/docs/test_pages.py", f"import pytest\nfrom pathlib import Path\n{table}")
     commit(project)
     write(project, "new.md", PAGE)
@@ -275,10 +270,10 @@ def test_what_has_no_time_is_counted_and_listed_and_fails_nothing(project):
     done = make(project, "test-changed", "MINUTES=0")
     assert passed(done)[1:] == [f"{FILE}::test_fixture"]
     by_group = re.findall(r"(\d+) ran, (\d+) left out", done.stdout)[-5:]
-    assert by_group == [("1", "0"), ("0", "4"), ("0", "0"), ("0", "0"), ("0", "8")]
-    assert re.findall(r"(\d+) in tests/(\w+)", done.stdout) == [("4", "lab"), ("3", "views"), ("5", "worker")]
+    assert by_group == [("1", "0"), ("0", "2"), ("0", "0"), ("0", "0"), ("0", "6")]
+    assert re.findall(r"(\d+) in tests/(\w+)", done.stdout) == [("2", "lab"), ("3", "views"), ("3", "worker")]
     listed = (project / "build/left-out.txt").read_text().splitlines()
-    assert len(listed) == 12
+    assert len(listed) == 8
     assert f"{FILE}::test_table[2]" in listed
 
 
@@ -297,15 +292,58 @@ def test_the_time_limit_hides_no_failure(project, file, text):
     assert make(project, "test-changed", "MINUTES=0").returncode != 0
 
 
+def add_long_table(root):
+    """Add so many slow tests that every base draws some, and not all."""
+    table = "@pytest.mark.slow\n@pytest.mark.parametrize('case', range(40))\ndef test_long(case): ..."
+    write(root, "tests/queues/test_long.py", f"import pytest\n{table}\n")
+    draw_share(root, 0.5)
+    return commit(root)
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "commands", [("test", "test-always", "test-changed"), ("test-all SHARD=1/2", "test-all SHARD=2/2")], ids=" ".join
+    "commands",
+    [("test", "test-always", "test-drawn", "test-changed"), ("test-all SHARD=1/2", "test-all SHARD=2/2")],
+    ids=" ".join,
 )
 def test_tiers_and_shards_run_each_test_once(project, commands):
+    add_long_table(project)
     parts = [passed(make(project, *command.split(), "PROCESSES=2")) for command in commands]
     ran = [test for part in parts for test in part]
     assert all(parts)
-    assert len(ran) == len(set(ran)) == 4 * 5 + 1
+    assert len(ran) == len(set(ran)) == 4 * 5 + 1 + 40
+
+
+@pytest.mark.slow
+def test_a_new_file_of_tests_that_are_not_slow_always_runs(project):
+    write(project, "tests/a_new_folder/test_new.py", TESTS)
+    ran = [test for test in passed(make(project, "test-always")) if "test_new" in test]
+    assert sorted(ran) == [f"tests/a_new_folder/test_new.py::test_{name}" for name in ("process", "quick")]
+
+
+@pytest.mark.slow
+def test_further_commits_and_a_lack_of_time_keep_the_lot_and_another_base_changes_it(project):
+    def lot(*arguments):
+        return {test for test in passed(make(project, "test-drawn", *arguments)) if "test_long" in test}
+
+    other_base = add_long_table(project)
+    first_lot = lot()
+    file = project / "tests/queues/test_long.py"
+    file.write_text(file.read_text().replace("import pytest", "import pytest\n@pytest.mark.slow\ndef test_new(): ..."))
+    write(project, "hexdag_lab/worker/sums.py", MODULE.replace("sum(", "max("))
+    commit(project)
+    assert lot("MINUTES=0") - {"tests/queues/test_long.py::test_new"} == first_lot
+    assert lot(f"BASE={other_base}") - {"tests/queues/test_long.py::test_new"} != first_lot
+
+
+@pytest.mark.slow
+def test_ci_runs_a_changed_test_after_further_commits_too_and_none_that_they_could_push_out(project):
+    assert passed(make(project, "test-changed", "ONLY_CHANGED=1")) == []
+    write(project, FILE, TESTS.replace("assert 40", "assert 41"))
+    commit(project)
+    write(project, "hexdag_lab/worker/sums.py", MODULE.replace("sum(", "max("))
+    commit(project)
+    assert passed(make(project, "test-changed", "ONLY_CHANGED=1")) == [f"{FILE}::test_fixture"]
 
 
 @pytest.mark.slow
@@ -320,12 +358,17 @@ def test_a_failed_test_fails_the_target_and_the_others_still_run(project, file):
     write(project, file, re.sub("assert [45]0", "assert 0", (project / file).read_text()))
     done = make(project, "test-changed")
     assert done.returncode != 0
-    assert done.stdout.count("PASSED") == 13
+    assert done.stdout.count("PASSED") == 9
 
 
 @pytest.mark.process
 @pytest.mark.parametrize(
-    ("command", "error"), [("test-all SHARD=0/4", "is not a shard"), ("test-changed BASE=gone", "not in this clone's")]
+    ("command", "error"),
+    [
+        ("test-all SHARD=0/4", "is not a shard"),
+        ("test-changed BASE=gone", "not in this clone's"),
+        ("test-drawn BASE=gone", "not in this clone's"),
+    ],
 )
 def test_a_wrong_shard_or_base_is_refused(project, command, error):
     done = make(project, *command.split())
@@ -333,25 +376,27 @@ def test_a_wrong_shard_or_base_is_refused(project, command, error):
     assert error in done.stderr
 
 
-STAGES = ["test", "test-always", "lint", "extension-check", "docs", "test-changed"]
+STAGES = ["test", "lint", "extension-check", "docs", "test-always", "test-drawn", "test-changed"]
 
 
 def run_ci(root, failing="", **variables):
     targets = " ".join(STAGES)
-    write(root, "Makefile", f".PHONY: {targets}\n{targets}:; @echo ran $@ $(MINUTES) $(BASE); [ $@ != '{failing}' ]\n")
+    recipe = f"@echo ran $@ $(MINUTES) $(BASE) $(ONLY_CHANGED); [ $@ != '{failing}' ]"
+    write(root, "Makefile", f".PHONY: {targets}\n{targets}:; {recipe}\n")
     return run(root, "bash", ".ci/run", **variables)
 
 
 @pytest.mark.parametrize("failing", ["", *STAGES])
 def test_ci_runs_every_stage_and_fails_if_one_does(project, failing):
     done = run_ci(project, failing)
-    assert re.findall(r"ran (\S+)", done.stdout) == STAGES
+    assert sorted(re.findall(r"ran (\S+)", done.stdout)) == sorted(STAGES)
     assert done.returncode == (1 if failing else 0)
 
 
-@pytest.mark.parametrize(("minutes", "left"), [("", 27), ("60", 57), ("1", 5)])
-def test_ci_gives_the_rest_of_its_time_to_the_diff(project, minutes, left):
-    assert f"ran test-changed {left} main" in run_ci(project, CI_MINUTES=minutes, CI_BASE="main").stdout
+@pytest.mark.parametrize(("minutes", "left"), [("", 36), ("60", 57), ("1", 5)])
+def test_ci_gives_the_lot_its_base_and_the_changed_tests_the_rest_of_its_time(project, minutes, left):
+    lines = run_ci(project, CI_MINUTES=minutes, CI_BASE="main").stdout.splitlines()
+    assert {"ran test-drawn main", f"ran test-changed {left} main 1"} <= set(lines)
 
 
 def test_the_help_begins_with_what_a_contributor_needs(project):

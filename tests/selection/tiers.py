@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections.abc import Set
 from typing import Literal
 
-Tier = Literal["quick", "always", "by-diff"]
+from tests.selection.priority import draw
 
-#: `make test` runs these, and loads no other file. Together they may take 300 s of CPU time, which is about three
+Tier = Literal["quick", "always", "drawn", "by-diff"]
+
+#: `make test` runs these, and loads no other file. Together they may take 330 s of CPU time, which is about three
 #: minutes on two cores. `make test ARGS=PATH` times an entry.
 QUICK = (
     # The rules
@@ -32,6 +34,14 @@ QUICK = (
     "tests/tools/test_planned_actions.py",
     "tests/tools/test_restarts.py",
     "tests/tools/test_votes.py",
+    # Tasks, notes and goals
+    "tests/agents/test_done_when.py",
+    "tests/agents/test_reading_notes.py",
+    "tests/agents/test_released_tapes.py",
+    "tests/agents/test_tasks.py",
+    "tests/agents/test_tool_loop.py",
+    "tests/lab/test_steering.py",
+    "tests/tools/test_notes.py",
     # Queues, and tests of proposals
     "tests/queues/test_queue_api.py",
     "tests/queues/test_queue_cell.py",
@@ -51,6 +61,10 @@ QUICK = (
     # Screens
     "tests/views/",
     "tests/views/test_terminal.py::test_the_wave_that_is_worked_on",
+    # The README's programs
+    "tests/docs/test_docs.py::test_the_page_runs_as_printed[README.md]",
+    "tests/docs/test_readme.py",
+    "tests/docs/test_readme.py::test_both_examples_run_twice",
     # Released programs, the manual's links, and the repository itself
     "tests/docs/test_docs.py",
     "tests/pythons/",
@@ -62,30 +76,37 @@ QUICK = (
 )
 #: The quick tests of a folder or file are those without these marks. An entry that names a test takes it in any case.
 NOT_QUICK = frozenset({"slow", "browser", "dask", "kernel", "server"})
-#: CI runs these whatever has changed, also the slow ones.
+#: CI runs the slow tests of these whatever has changed, as it does every test that is not slow.
 ALWAYS = (
-    "tests/browser/test_dashboard.py::test_approve_by_click_and_see_the_new_node_succeed",
+    "tests/acceptance/",
     "tests/released/test_released.py::test_every_released_name",
     "tests/released/test_released.py::test_what_was_stored",
     "tests/simulation/",
 )
+#: The share of the other slow tests that a base draws. These 400 tests take five to ten minutes on two cores.
+DRAWN_SHARE = 0.1
 
 
-def tier_of(test: str, marks: Set[str]) -> Tier:
-    """Return the tier of a test, whose id starts with `tests/`."""
-    if "alone" in marks:  # only this tier's target has a run without neighbours
+def tier_of(test: str, marks: Set[str], base: str = "") -> Tier:
+    """Return the tier of a test, whose id starts with `tests/`. `base` is the commit that draws the lot."""
+    if "local_llm" in marks:  # no tier's target runs these, and the last one promises nothing
         return "by-diff"
-    entries = [entry for entry in QUICK if test.startswith(entry)]
-    if any("::" in entry or not marks & NOT_QUICK for entry in entries):
-        return "quick"
-    if test.startswith(ALWAYS):
-        return "always"
+    if "alone" not in marks:  # the first two targets have no run without neighbours
+        entries = [entry for entry in QUICK if test.startswith(entry)]
+        if any("::" in entry or not marks & NOT_QUICK for entry in entries):
+            return "quick"
+        if "slow" not in marks or test.startswith(ALWAYS):
+            return "always"
+    if "slow" not in marks or _is_drawn(test, base):
+        return "drawn"
     return "by-diff"
+
+
+def _is_drawn(test: str, base: str) -> bool:
+    name = test.partition("::")[2]  # without the file, so that a test stays drawn when it moves
+    return draw(f"{base} {name}") < DRAWN_SHARE
 
 
 def may_hold(file: str, tier: Tier) -> bool:
     """Return whether a file can have a test of this tier."""
-    if tier == "by-diff":
-        return True
-    entries = QUICK if tier == "quick" else ALWAYS
-    return any(file.startswith(entry.partition("::")[0]) for entry in entries)
+    return tier != "quick" or any(file.startswith(entry.partition("::")[0]) for entry in QUICK)
