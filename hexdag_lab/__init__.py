@@ -77,6 +77,7 @@ if TYPE_CHECKING:
     from .llm import LLMAgent
     from .runtime.agents.webhook import Webhook
     from .scores.score import Score, score
+    from .serialization.picture import Picture
     from .worker import Note, Rejected, RunContext, context, question, speaker, tool
 
 __version__ = "0.10.0"
@@ -126,6 +127,7 @@ __all__ = [
     "Operation",
     "OwnerDecides",
     "Owners",
+    "Picture",
     "Policy",
     "PoolUnavailable",
     "PromptWriter",
@@ -219,6 +221,7 @@ _NAMES = {
     ".judge.built_in_agents.tuner.agent": "Tuner",
     ".worker": "Note Rejected RunContext context question speaker tool",
     ".scores.score": "Score score",
+    ".serialization.picture": "Picture",
 }
 _HOME = {name: module for module, names in _NAMES.items() for name in names.split()}
 _JUDGE_NAMES = {name for name, module in _HOME.items() if module.startswith(".judge.")}

@@ -26,6 +26,7 @@ from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.scores.score import OrderedScore, Score
 
 from . import plain_pandas, plain_polars, plain_sparse
+from .picture import Picture
 from .plain_parts import NamedPart, NotPlain, Steps, checked, checked_zone, refusal, zones
 
 __all__ = ["NotPlain", "dumps", "loads"]
@@ -275,6 +276,7 @@ _PARTS: dict[type, Callable[[Any], tuple[Any, ...]]] = {
     timezone: lambda v: ("timezone", *v.__getinitargs__()),
     OrderedScore: lambda v: ("ordered score", *v.__getnewargs__()),
     Score: lambda v: ("score", *v.__getnewargs__()),
+    Picture: lambda v: ("picture", v.png),
     np.str_: lambda v: ("numpy-str", str.__str__(v)),
     np.bytes_: lambda v: ("numpy-bytes", bytes(memoryview(v))),
 }
@@ -298,6 +300,7 @@ _BUILDERS: dict[str, Callable[..., Any]] = {
     "zone": lambda name: ZoneInfo(checked_zone(name)),
     "score": Score,
     "ordered score": OrderedScore,
+    "picture": Picture,
     "numpy-str": lambda text: np.str_(checked(text, str)),
     "numpy-bytes": lambda data: np.bytes_(checked(data, bytes)),
     "scalar": lambda array: checked(array, np.ndarray).reshape(())[()],

@@ -1,8 +1,8 @@
 """Values as bytes: JSON if that preserves the types, else a pickle.
 
 A pickle is only read after a check of its origin (see `runtime.journal.hmac_key`). The third codec, `plain`, is for
-results of a study, and for values that would be JSON if they held no `hx.Score`. How a worker holds a result in its
-memory is in the module `original`.
+results of a study, and for values that would be JSON if they held no `hx.Score` or `hx.Picture`. How a worker holds a
+result in its memory is in the module `original`.
 """
 
 from __future__ import annotations
@@ -27,6 +27,7 @@ from hexdag_lab.support.open_figures import figures_closed
 
 from .changed_classes import describe_lost_class
 from .columns import LARGE, BufferPickler
+from .picture import Picture
 
 INLINE = 64 * 1024  #: bytes; up to this size, a result is part of its report and stored in the journal
 MIN_COMPRESSED = 2048  #: bytes
@@ -65,7 +66,7 @@ def serialize(value: Any, buffers: list[PickleBuffer] | None = None) -> tuple[st
     codec = _codec_for(value)
     if codec == "json" and (data := _json_bytes(value)) is not None:
         return "json", data
-    if codec == "plain":  # like JSON, but with an `hx.Score` in it
+    if codec == "plain":  # like JSON, but with an `hx.Score` or an `hx.Picture` in it
         from . import plain  # loads numpy, which is slow
 
         with suppress(plain.NotPlain):  # a user's subclass of `Score` has to be pickled
@@ -165,7 +166,7 @@ def _codec_for(value: Any) -> str:
             todo += [(inner, depth + 1) for inner in item]
         elif kind is dict and all(type(key) is str for key in item):
             todo += [(inner, depth + 1) for inner in item.values()]
-        elif issubclass(kind, DirectedNumber):
+        elif issubclass(kind, DirectedNumber) or kind is Picture:
             codec = "plain"
         else:
             return "pickle"
