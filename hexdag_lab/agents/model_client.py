@@ -45,10 +45,13 @@ TURNS = 100
 #: after these, no other endpoint is tried
 FINAL = frozenset({CallOutcome.OVER_LIMIT, CallOutcome.NOT_RECORDED})
 
+WrapModel = Callable[[Model, ModelAttempt], Model]
+"""Returns the model to ask in place of an endpoint's, for a caller that adds to requests or checks answers."""
 
-async def ask(mind: Mind, question: ModelQuestion) -> Any:
+
+async def ask(mind: Mind, question: ModelQuestion, *, wrap: WrapModel = lambda model, attempt: model) -> Any:
     """A valid answer to the question. Raises `NoAnswer` and `NotRecorded`."""
-    return await first_answer(mind, question, _answer)
+    return await first_answer(mind, question, partial(_answer, wrap=wrap))
 
 
 async def converse(
@@ -160,7 +163,7 @@ async def first_answer(mind: Mind, question: ModelQuestion, request: Callable[[M
 # -- one question
 
 
-async def _answer(attempt: ModelAttempt) -> Any:
+async def _answer(attempt: ModelAttempt, wrap: WrapModel) -> Any:
     mind, question, endpoint = attempt.mind, attempt.question, attempt.endpoint
     may_look = question.look is not None and bool(mind.looks)
     # A node's return type may be an annotation that cannot be hashed.
@@ -168,7 +171,7 @@ async def _answer(attempt: ModelAttempt) -> Any:
     agent = make_agent(question.form, question.instructions, mind.retries, endpoint.native, may_look)
     limits = UsageLimits(request_limit=1 + mind.retries + mind.looks)
     async with connected(endpoint, mind) as model:
-        limited = LimitedModel(model, attempt, partial(_question_key, question, endpoint))
+        limited = wrap(LimitedModel(model, attempt, partial(_question_key, question, endpoint)), attempt)
         result = await agent.run(question.prompt, model=limited, deps=attempt, usage_limits=limits)
     return result.output
 

@@ -25,6 +25,7 @@ from hexdag_lab.model_calls.prices import price_at
 from hexdag_lab.worker.reporter.agent_link import AgentLink
 
 from .prompt_context import TOKENS
+from .shown_pictures import ShownPicture
 
 _VARIABLE = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 SECONDS = 60.0
@@ -218,6 +219,7 @@ class ModelQuestion:
     look          look(focus, depth) returns more of the graph
     matter        identifies the question in a recording, independent of the progress of the run
     link          to the ledger of the run; None outside of a run
+    pictures      those whose ids are in the prompt of a node
     """
 
     purpose: str
@@ -231,6 +233,7 @@ class ModelQuestion:
     look: Callable[[str, int], str] | None = None
     matter: str = ""
     link: AgentLink | None = None
+    pictures: tuple[ShownPicture, ...] = ()
 
     @property
     def text(self) -> str:

@@ -58,7 +58,7 @@ def scaled(png: bytes, most: int) -> bytes:
 
 def png_of_image(image: Any, most: int = MOST_IMAGE) -> bytes:
     """Encode an image of Pillow in at most `most` bytes, or as one pixel. The image is not changed."""
-    image = _in_8_bits(image)
+    image = in_8_bits(image)
     factor = min(1.0, LONGEST_SIDE / max(image.size))
     while True:
         size = tuple(max(1, int(side * factor)) for side in image.size)
@@ -69,7 +69,8 @@ def png_of_image(image: Any, most: int = MOST_IMAGE) -> bytes:
         factor *= 0.95 * (most / out.tell()) ** 0.5
 
 
-def _in_8_bits(image: Any) -> Any:
+def in_8_bits(image: Any) -> Any:
+    """Return an image of Pillow in a mode that PNG has, and that can be scaled."""
     if image.mode.startswith(("I", "F")):  # `convert` would clip these to 255, and show a white picture
         image = image.convert("F")
         low, high = image.getextrema()

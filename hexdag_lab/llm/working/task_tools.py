@@ -28,6 +28,6 @@ class TaskTools(WrapperToolset[None]):
 
     async def call_tool(
         self, name: str, tool_args: dict[str, Any], ctx: RunContext[None], tool: ToolsetTool[None]
-    ) -> str:
+    ) -> Any:
         result = await super().call_tool(name, tool_args, ctx, tool)
         return result_for_model(name, result, self.mind)
