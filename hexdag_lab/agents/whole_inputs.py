@@ -13,12 +13,14 @@ from hexdag_lab.model_calls.prices import context_window
 
 from .model_config import ContextFull, Mind, NoAnswer
 from .prompt_context import framed, framed_whole
+from .shown_pictures import ShownPicture
 from .whole_values import MAX_CHARACTERS, TooLarge, WholeText, whole_text
 
 LONG = 2000  #: characters from which an input may be why a request is refused
 MAX_UNASKED = 1_000_000  #: characters of a node's inputs, unless its model is known to read more
 CHARACTERS_PER_TOKEN = 4
 MAX_NAMED = 3  #: inputs in an error
+LONGER_CONTEXT = "use a model with a longer context, which on your own server is a setting"
 _FIX = "use a model with a longer context, or pass on less, for example through a node that splits or shortens it"
 
 
@@ -28,6 +30,7 @@ class WholeInputs:
     Args:
         values: The values.
         reader: Who gets them as the inputs of a node. Tables and arrays that it cannot read are sent as they print.
+            Only a reader gets pictures as images.
 
     Attributes:
         abridged: A sentence for each of those.
@@ -39,10 +42,11 @@ class WholeInputs:
     def __init__(self, values: Mapping[str, Any], *, reader: Mind | None = None) -> None:
         self._values = dict(sorted(values.items()))
         self._texts: dict[str, WholeText] = {}
+        self._has_reader = reader is not None
         self.abridged: list[str] = []
         for name, value in self._values.items():
             try:
-                self._texts[name] = _written(name, value)
+                self._texts[name] = _written(name, value, with_pictures=self._has_reader)
             except ContextFull:
                 if reader is None or not _has_shape(value):
                     raise
@@ -74,17 +78,24 @@ class WholeInputs:
         return "\n".join(f"{name}: {framed_whole(whole.text, name)}" for name, whole in self._texts.items())
 
     @property
+    def pictures(self) -> tuple[ShownPicture, ...]:
+        """Those that `text` names, in its order."""
+        return tuple(picture for whole in self._texts.values() for picture in whole.pictures)
+
+    @property
     def recording_key(self) -> str:
         """What stands for them in a recording. For short ones, it is the prompt that earlier releases recorded."""
         lines = []
         for name, value in self._values.items():
             text = self._texts[name].text
             digest = f" {sha256(text.encode(errors='replace')).hexdigest()}" if len(text) > LONG else ""
-            lines.append(f"{name}: {framed(value, name, LONG)}{digest}")
+            # An image of Pillow prints its address, and nothing of what it shows.
+            printed = text if self._texts[name].pictures else value
+            lines.append(f"{name}: {framed(printed, name, LONG)}{digest}")
         return "\n".join(lines)
 
     def gaps(self) -> Iterator[str]:
-        """Yield a sentence for each value of which a part has no text, such as an image."""
+        """Yield a sentence for each value of which a part has no text."""
         for name, whole in self._texts.items():
             if whole.summarized:
                 kinds = listed(whole.summarized)
@@ -109,6 +120,9 @@ class WholeInputs:
         except NoAnswer as error:
             may_be_length = error.outcome in (CallOutcome.REFUSED, CallOutcome.OVER_LIMIT)
             long_ones = self._long_ones()
+            if isinstance(error, ContextFull) and error.cause != str(error) and self._has_reader and not long_ones:
+                # `context_tokens` limits descriptions of the graph, and the prompt of a node has none.
+                raise ContextFull(error.outcome, f"{error.cause}; {LONGER_CONTEXT}") from None
             if not may_be_length or not long_ones:
                 raise
             cause = error.cause if isinstance(error, ContextFull) else str(error)
@@ -128,9 +142,9 @@ def _has_shape(value: Any) -> bool:
     return isinstance(getattr(value, "shape", None), tuple)
 
 
-def _written(name: str, value: Any) -> WholeText:
+def _written(name: str, value: Any, *, with_pictures: bool) -> WholeText:
     try:
-        return whole_text(value)
+        return whole_text(value, with_pictures=with_pictures)
     except TooLarge:
         text = f"{name} has more than {MAX_CHARACTERS:,} characters as text, which fit no prompt"
         raise ContextFull(CallOutcome.REFUSED, f"{text}; pass on less, through a node that shortens it") from None

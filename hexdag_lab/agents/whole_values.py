@@ -18,6 +18,8 @@ from pydantic import BaseModel
 
 from hexdag_lab.core.dag.code.secrets import masked
 
+from .shown_pictures import ShownPicture
+
 MAX_CHARACTERS = 10_000_000  #: far more than any model reads; writing more would only fill the memory
 #: methods that return all items as Python's own types: of polars, Arrow, NumPy and torch, sparse matrices, and Series
 _TO_ITEMS = ("to_dicts", "to_pylist", "tolist", "toarray", "to_list")
@@ -30,22 +32,25 @@ class TooLarge(Exception):
 
 
 class WholeText(NamedTuple):
-    """A value as text. `summarized` has the classes in it that only describe themselves, such as an image's."""
+    """A value as text."""
 
     text: str
-    summarized: tuple[str, ...] = ()
+    summarized: tuple[str, ...] = ()  #: the classes in it that only describe themselves
+    pictures: tuple[ShownPicture, ...] = ()  #: the text has their ids in their places
 
 
-def whole_text(value: Any) -> WholeText:
-    """Return all of a value as text. Raises `TooLarge`."""
-    writer = _TextWriter()
+def whole_text(value: Any, *, with_pictures: bool = False) -> WholeText:
+    """Return all of a value as text, and its pictures apart if the reader gets those. Raises `TooLarge`."""
+    writer = _TextWriter(with_pictures)
     text = writer.write(value, is_item=False)
-    return WholeText(text, tuple(sorted(writer.summarized)))
+    return WholeText(text, tuple(sorted(writer.summarized)), tuple(writer.pictures))
 
 
 class _TextWriter:
-    def __init__(self) -> None:
+    def __init__(self, with_pictures: bool) -> None:
         self.summarized: set[str] = set()
+        self.pictures: list[ShownPicture] = []
+        self._with_pictures = with_pictures
         self._room = MAX_CHARACTERS
         self._enclosing: set[int] = set()
 
@@ -63,6 +68,12 @@ class _TextWriter:
             self._enclosing.remove(id(value))
 
     def _compound(self, value: Any, is_item: bool) -> str:
+        if self._with_pictures and (picture := ShownPicture.of(value)) is not None:
+            self.pictures.append(picture)
+            return self._counted(f"[picture {picture.id}]")
+        return self._with_parts(value, is_item)
+
+    def _with_parts(self, value: Any, is_item: bool) -> str:
         if (fields := _fields(value)) is not None:
             return self._call(value, fields)
         if isinstance(value, Mapping):

@@ -1,8 +1,8 @@
 """`ReplayedModel`: makes each request of an `LLMAgent` a step of its node, which is replayed like any other call.
 
 The step is the conversation so far, and not the bytes that a provider gets. Those depend on the endpoint that answers,
-on what its server refuses, and on the tokens that are left, and each of these may differ after a crash. So steps are
-stored in OpenAI's chat format, whatever the provider, and also in a rehearsal.
+on what its server refuses, on what had to be cut, and on the tokens that are left, and each of these may differ after a
+crash. So steps are stored in OpenAI's chat format, whatever the provider, and also in a rehearsal.
 """
 
 from __future__ import annotations
@@ -38,13 +38,21 @@ _WHOLE = "pydantic_ai"  #: the field of a stored answer that has all of it, with
 
 
 class ReplayedModel(LimitedModel):
-    """A model whose requests are steps of `scope`, and count for the limits of `agent`."""
+    """A model whose requests are steps of `scope`, and count for the limits of `agent`.
+
+    The step is the whole `conversation`, whichever copy of it is sent."""
 
     def __init__(
-        self, wrapped: Model, attempt: ModelAttempt, recording_key: RecordingKey, scope: CallScope, agent: str
+        self,
+        wrapped: Model,
+        attempt: ModelAttempt,
+        recording_key: RecordingKey,
+        scope: CallScope,
+        agent: str,
+        conversation: list[ModelMessage],
     ) -> None:
         super().__init__(wrapped, attempt, recording_key, cached=True)
-        self._scope, self._agent = scope, agent
+        self._scope, self._agent, self._conversation = scope, agent, conversation
         # These three belong to the request that is under way.
         self._body: dict[str, Any] = {}
         self._step: AgentCallHandle | None = None
@@ -53,7 +61,7 @@ class ReplayedModel(LimitedModel):
     async def _request_once(
         self, messages: list[ModelMessage], parameters: ModelRequestParameters, longest: int
     ) -> ModelResponse:
-        self._body = _chat_body(self._attempt.question.instructions, messages, parameters)
+        self._body = _chat_body(self._attempt.question.instructions, self._conversation, parameters)
         self._step = self._recorded = None
         self._attempt.start_over()
         try:

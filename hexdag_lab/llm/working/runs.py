@@ -64,16 +64,18 @@ class Runs:
         question = ModelQuestion(
             "run", "" if ctx is None else ctx.node, RUN, head + given.text, _returns(ctx),
             spending=lambda: spending, called=_ignore if ctx is None else ctx.called, matter=head + given.recording_key,
-            link=None if ctx is None else AgentLink.in_node(ctx.task.proposer),
+            link=None if ctx is None else AgentLink.in_node(ctx.task.proposer), pictures=given.pictures,
         )  # fmt: skip
         return await self._answer(question, given, warn, NoteReader(ctx))
 
     async def _answer(
         self, question: ModelQuestion, given: WholeInputs, warn: Callable[[str], None], reader: NoteReader
     ) -> Any:
+        from .one_question import ask_once  # takes seconds to import, and may not be installed
+
         reader.catch_up()
         while True:
-            answer = await ask_about(self.mind, _with_notes(question, reader.notes), given, warn)
+            answer = await ask_about(self.mind, _with_notes(question, reader.notes), given, warn, ask_once)
             if not reader.look():
                 return answer
 

@@ -11,14 +11,20 @@ from pydantic_ai.models import Model, ModelRequestParameters
 from pydantic_ai.settings import ModelSettings
 
 from hexdag_lab.agents.model_client import first_answer, turn_key
-from hexdag_lab.agents.model_config import Endpoint, Mind, ModelQuestion, NoAnswer
+from hexdag_lab.agents.model_config import ContextFull, Endpoint, Mind, ModelQuestion, NoAnswer
 from hexdag_lab.agents.model_requests import LimitedModel, ModelAttempt, connected
+from hexdag_lab.agents.whole_inputs import LONGER_CONTEXT
 from hexdag_lab.core.base.wording import counted
 from hexdag_lab.core.runs.agent_calls import CallOutcome
 from hexdag_lab.model_calls.recorder import current_recorder
 from hexdag_lab.worker.reporter.attempt_calls import CallScope
 
+from .empty_answers import EmptyAnswers, with_reasons
 from .replayed_requests import ReplayedModel
+from .sent_copy import SentCopy
+from .stale_thinking import without_stale_thinking
+
+MAX_CUTS = 4  #: of one request that is too long; each halves it
 
 
 class TaskModel(Model):
@@ -37,6 +43,8 @@ class TaskModel(Model):
         self._most_calls, self._calls = most_calls, 0
         self._connections = connections
         self._models: dict[Endpoint, Model] = {}
+        self._sent_copy = SentCopy(question.pictures)
+        self._empty_answers = EmptyAnswers(mind.retries)
 
     @property
     def model_name(self) -> str:
@@ -56,7 +64,24 @@ class TaskModel(Model):
             text = f"{self._agent} has no answer after {counted(self._calls, 'call')} of its model"
             raise NoAnswer(CallOutcome.OVER_LIMIT, f"{text}; give it a smaller task, or raise its calls=")
         self._calls += 1
-        return await first_answer(self._mind, self._question, partial(self._ask, messages, model_request_parameters))
+        messages = with_reasons(messages)
+        cuts = 0
+        while True:
+            try:
+                return await first_answer(
+                    self._mind, self._question, partial(self._ask, messages, model_request_parameters)
+                )
+            except ContextFull as error:  # of each endpoint that could be asked, so no fallback reads it whole
+                if cuts == MAX_CUTS or not self._sent_copy.halve(messages):
+                    raise self._too_long(error, messages, cuts) from None
+                cuts += 1
+
+    def _too_long(self, error: ContextFull, messages: list[ModelMessage], cuts: int) -> ContextFull:
+        results = self._sent_copy.longest_results(messages)
+        if not results:
+            return error
+        tries = f", also after {counted(cuts, 'cut')} in the results of read-only tools" if cuts else ""
+        return ContextFull(error.outcome, f"{error.cause}{tries}. {results}, or {LONGER_CONTEXT}")
 
     async def _ask(
         self, messages: list[ModelMessage], parameters: ModelRequestParameters, attempt: ModelAttempt
@@ -64,15 +89,28 @@ class TaskModel(Model):
         endpoint = attempt.endpoint
         if endpoint not in self._models:
             self._models[endpoint] = await self._connections.enter_async_context(connected(endpoint, self._mind))
-        wrapped, scope = self._models[endpoint], current_recorder()
-        if isinstance(scope, CallScope):
-            model: Model = ReplayedModel(wrapped, attempt, self._recording_key, scope, self._agent)
-        else:  # no lab records it
-            model = LimitedModel(wrapped, attempt, self._recording_key, cached=True)
-        response = await model.request(wrapped.prepare_messages(messages), None, parameters)
+        wrapped = self._models[endpoint]
+        conversation = wrapped.prepare_messages(messages)
+
+        async def send(copy: list[ModelMessage]) -> ModelResponse:
+            is_changed = self._sent_copy.has_changed_history
+            model = self._limited(without_stale_thinking(wrapped) if is_changed else wrapped, attempt, conversation)
+            prepared = conversation if copy is messages else wrapped.prepare_messages(copy)
+            return await model.request(prepared, None, parameters)
+
+        response = await self._sent_copy.send(messages, attempt, send)
         if response.finish_reason == "length":
             raise NoAnswer(CallOutcome.TRUNCATED, attempt.cut_off())
-        return response
+        return self._empty_answers.checked(response, parameters, endpoint.name)
+
+    def _limited(self, wrapped: Model, attempt: ModelAttempt, conversation: list[ModelMessage]) -> Model:
+        def recording_key(_sent: list[ModelMessage]) -> str:
+            return self._recording_key(conversation)
+
+        scope = current_recorder()
+        if isinstance(scope, CallScope):
+            return ReplayedModel(wrapped, attempt, recording_key, scope, self._agent, conversation)
+        return LimitedModel(wrapped, attempt, recording_key, cached=True)  # no lab records it
 
     def _recording_key(self, messages: list[ModelMessage]) -> str:
         """A turn, with what the model was told after its prompt."""

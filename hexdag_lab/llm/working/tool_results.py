@@ -2,12 +2,37 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import Any
 
-from hexdag_lab.agents.model_config import Mind
+from pydantic_ai import ToolReturn
+
+from hexdag_lab.agents.model_config import ContextFull, Mind
+from hexdag_lab.agents.shown_pictures import ShownPicture
 from hexdag_lab.agents.whole_inputs import WholeInputs
+from hexdag_lab.agents.whole_values import MAX_CHARACTERS
 
 
-def result_for_model(tool: str, result: Any, mind: Mind) -> str:
-    """Return a result that is marked as data, because a page that a search finds may give orders."""
-    return WholeInputs({tool: result}, reader=mind).text
+@dataclass(frozen=True)
+class ResultFacts:
+    """What `SentCopy` needs to know of a result. It is the `metadata` of its message, which no provider gets."""
+
+    pictures: tuple[ShownPicture, ...] = ()
+    is_read_only: bool = False
+
+
+def result_for_model(tool: str, result: Any, mind: Mind, *, is_read_only: bool = False) -> ToolReturn:
+    """Return a result that is marked as data, because a page that a search finds may give orders.
+
+    Args:
+        is_read_only: Whether the call has changed nothing. Only then may the model's copy be cut, as it can ask again.
+
+    Raises:
+        ContextFull: If the result is too large for any model.
+    """
+    try:
+        whole = WholeInputs({tool: result}, reader=mind)
+    except ContextFull as error:
+        text = f"{tool} has returned more than {MAX_CHARACTERS:,} characters, which fit no prompt; let it return less"
+        raise ContextFull(error.outcome, text) from None
+    return ToolReturn(whole.text, metadata=ResultFacts(whole.pictures, is_read_only))

@@ -1,0 +1,248 @@
+"""`SentCopy`: the copy of a task's conversation that a provider gets. It has the pictures, and the cuts.
+
+The conversation itself has whole results, and only the ids of pictures. The journal, replays and recordings use that,
+so they hold no images, and do not depend on what a server has refused.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import replace
+from typing import NamedTuple
+
+from pydantic_ai.exceptions import ModelHTTPError, UserError
+from pydantic_ai.messages import (
+    BinaryContent,
+    ModelMessage,
+    ModelRequest,
+    ModelResponse,
+    ToolReturnPart,
+    UserPromptPart,
+)
+
+from hexdag_lab.agents.model_config import ContextFull, Endpoint
+from hexdag_lab.agents.model_requests import ModelAttempt
+from hexdag_lab.agents.shown_pictures import ShownPicture
+from hexdag_lab.core.base.wording import counted, listed
+from hexdag_lab.worker.surroundings.notices import warn_user
+
+from .tool_results import ResultFacts
+
+MAX_PICTURES = 8  #: in one request
+PICTURE_SIZE = 6000  #: characters that take about as many tokens as a picture
+MIN_ROOM = 400  #: characters that stay of a result; both ends of its frame are among them
+MIN_SHARE = 8  #: one cut leaves at least an eighth of what can be cut, even if the rest is most of the request
+MAX_NAMED = 3  #: results in an error
+#: what servers answer to an image that they do not take, often without saying why
+_REFUSALS = (400, 415, 422)
+
+Send = Callable[[list[ModelMessage]], Awaitable[ModelResponse]]
+
+
+class _Passage(NamedTuple):
+    """A result of a tool, or the prompt: a part of the conversation that can have pictures."""
+
+    place: tuple[int, int]  #: the positions of its message, and of its part in that
+    part: ToolReturnPart | UserPromptPart
+    facts: ResultFacts
+
+    @property
+    def text(self) -> str:
+        return str(self.part.content)
+
+    @property
+    def size(self) -> int:
+        return len(self.text) + PICTURE_SIZE * min(len(self.facts.pictures), MAX_PICTURES)
+
+
+class SentCopy:
+    """What one attempt has learned from refusals. `pictures` are those of its prompt.
+
+    Attributes:
+        has_changed_history: Whether the latest copy differs from an earlier one in what both have.
+    """
+
+    def __init__(self, pictures: Sequence[ShownPicture]) -> None:
+        self._prompt = ResultFacts(tuple(pictures))
+        self._rooms: dict[str, int] = {}  # by the text of a result, so a page that is fetched again has its cut
+        self._blind: set[Endpoint] = set()  # those that refuse images
+        self.has_changed_history = False
+
+    async def send(self, messages: list[ModelMessage], attempt: ModelAttempt, send: Send) -> ModelResponse:
+        """Send the copy of a conversation, and once more without its pictures if the server refuses those."""
+        endpoint, passages = attempt.endpoint, self._passages(messages)
+        has_pictures = any(passage.facts.pictures for passage in passages)
+        if not has_pictures and not self._rooms:
+            return await send(messages)
+        if not has_pictures or endpoint in self._blind:
+            return await send(self._copy(messages, passages, takes_images=False))
+        copy = await asyncio.to_thread(self._copy, messages, passages, takes_images=True)  # it decodes them
+        try:
+            return await send(copy)
+        except Exception as error:
+            if not _has_images(copy) or not _may_refuse_images(error, attempt):
+                raise
+        response = await send(self._copy(messages, passages, takes_images=False))
+        self._blind.add(endpoint)  # only an answer shows that the images were the cause
+        warn_user(
+            f"{endpoint.name} at {endpoint.host} refuses a request with images, so it has worked without seeing them; "
+            "use a model that takes images"
+        )
+        return response
+
+    def halve(self, messages: list[ModelMessage]) -> bool:
+        """Cut the longest results of read-only tools until the copy has half its size. Return whether any was cut."""
+        passages = self._passages(messages)
+        cuttable = [passage for passage in passages if passage.facts.is_read_only]
+        sizes = [self._room(passage) for passage in cuttable]
+        total = _length(messages) + sum(self._room(passage) - len(passage.text) for passage in passages)
+        wanted = max(sum(sizes) - total // 2, sum(sizes) // MIN_SHARE)
+        room = max(_level(sizes, wanted), MIN_ROOM)
+        too_long = [passage for passage in cuttable if self._room(passage) > room]
+        self._rooms |= {passage.text: room for passage in too_long}
+        return bool(too_long)
+
+    def longest_results(self, messages: list[ModelMessage]) -> str:
+        """Return a sentence on the results that fill a conversation, with the fix; empty if there are none."""
+        sizes: dict[str, int] = {}
+        for passage in self._passages(messages):
+            if isinstance(passage.part, ToolReturnPart) and passage.size > MIN_ROOM:
+                kind = "" if passage.facts.is_read_only else "the action "
+                name = kind + passage.part.tool_name
+                sizes[name] = sizes.get(name, 0) + passage.size
+        if not sizes:
+            return ""
+        longest_first = sorted(sizes, key=lambda name: -sizes[name])
+        names = listed([f"{name} ({sizes[name]:,} characters)" for name in longest_first], most=MAX_NAMED)
+        return f"Its longest results are those of {names}; let the tools return less"
+
+    def _room(self, passage: _Passage) -> int:
+        if not passage.facts.is_read_only:
+            return passage.size
+        return self._rooms.get(passage.text, passage.size)
+
+    def _passages(self, messages: list[ModelMessage]) -> list[_Passage]:
+        passages = []
+        for number, message in enumerate(messages):
+            for position, part in enumerate(message.parts):
+                if isinstance(part, ToolReturnPart) and isinstance(part.metadata, ResultFacts):
+                    passages.append(_Passage((number, position), part, part.metadata))
+                elif isinstance(part, UserPromptPart) and not passages:
+                    passages.append(_Passage((number, position), part, self._prompt))
+        return passages
+
+    def _copy(
+        self, messages: list[ModelMessage], passages: list[_Passage], *, takes_images: bool
+    ) -> list[ModelMessage]:
+        copy, free_places = list(messages), MAX_PICTURES
+        for passage in reversed(passages):  # the model has seen the older pictures, and has just asked for the latest
+            room = self._room(passage)
+            if room == passage.size and not passage.facts.pictures:
+                continue
+            wanted = min(len(passage.facts.pictures), MAX_PICTURES) * room // passage.size
+            most = min(wanted, free_places) if takes_images else 0
+            images, broken = _images(passage.facts.pictures, most)
+            free_places -= len(images)
+            lines = [_cut(passage.text, len(passage.text) * room // passage.size)]
+            lines += _picture_notes(passage, len(images), broken, is_cut=room < passage.size, takes_images=takes_images)
+            text = "\n".join(lines)
+            _put(copy, passage, [text, *images] if images else text)
+            is_answered = passage.place[0] < len(messages) - 1
+            if is_answered and (room < passage.size or most < wanted):
+                self.has_changed_history = True
+        return copy
+
+
+def _put(messages: list[ModelMessage], passage: _Passage, content: str | list[str | BinaryContent]) -> None:
+    number, position = passage.place
+    message = messages[number]
+    assert isinstance(message, ModelRequest)
+    parts = list(message.parts)
+    parts[position] = replace(passage.part, content=content)
+    messages[number] = replace(message, parts=parts)
+
+
+# -- cuts
+
+
+def _length(messages: list[ModelMessage]) -> int:
+    parts = (part for message in messages for part in message.parts)
+    return sum(len(str(getattr(part, "content", None) or getattr(part, "args", ""))) for part in parts)
+
+
+def _level(sizes: list[int], total: int) -> int:
+    """Return the size to which the largest of some sizes have to be cut, so that all add up to `total`."""
+    for done, size in enumerate(sorted(sizes)):
+        share = total // (len(sizes) - done)
+        if size > share:
+            return share
+        total -= size
+    return max(sizes, default=0)
+
+
+def _cut(text: str, room: int) -> str:
+    """Return the beginning and the end of a text, and say so outside of its frame, where the model can trust it."""
+    room = max(room, MIN_ROOM)
+    if len(text) <= room:
+        return text
+    end = room // 5
+    left_out = f"{len(text) - room:,} of its {len(text):,} characters"
+    note = (
+        f"This result was shortened, because the conversation is too long for your context: {left_out} are cut at "
+        "[…]. The same call would be cut again, so ask for something smaller if you need more."
+    )
+    return f"{text[: room - end]}\n[…]\n{text[-end:]}\n{note}"
+
+
+# -- pictures
+
+
+def _images(pictures: Sequence[ShownPicture], most: int) -> tuple[list[BinaryContent], list[str]]:
+    """Return the first `most` pictures that can be sent, and the ids of the broken ones before those."""
+    images: list[BinaryContent] = []
+    broken = []
+    for picture in pictures:
+        if len(images) == most:
+            break
+        if picture.file is None:
+            broken.append(picture.id)
+        else:
+            images.append(BinaryContent(picture.file.data, media_type=picture.file.media_type, identifier=picture.id))
+    return images, broken
+
+
+def _picture_notes(passage: _Passage, shown: int, broken: list[str], *, is_cut: bool, takes_images: bool) -> list[str]:
+    """Return what the model is told of the pictures of a passage. The user is warned of those that it never sees."""
+    count = len(passage.facts.pictures)
+    source = passage.part.tool_name if isinstance(passage.part, ToolReturnPart) else "the inputs of a node"
+    notes = []
+    if shown:
+        notes.append(f"Attached, in their order: {counted(shown, 'picture')} of {count}.")
+    if broken:
+        notes.append(f"Not shown, because it is broken or in an unknown format: picture {listed(broken, most=3)}.")
+        warn_user(f"a picture from {source} cannot be read, so the model has not seen it; check that Pillow opens it")
+    if not (missing := count - shown - len(broken)):
+        return notes
+    reason = f"a request has at most {MAX_PICTURES} pictures"
+    if not takes_images:
+        reason = "your server refuses images"
+    elif is_cut:
+        reason = "the conversation is too long for your context"
+    elif count > MAX_PICTURES:
+        warn_user(f"the model sees at most {MAX_PICTURES} of the {count} pictures from {source}; give it fewer at once")
+    return [*notes, f"Not shown, because {reason}: {counted(missing, 'picture')}. Do not guess what they show."]
+
+
+def _has_images(messages: list[ModelMessage]) -> bool:
+    contents = (getattr(part, "content", None) for message in messages for part in message.parts)
+    return any(isinstance(content, list) and isinstance(content[-1], BinaryContent) for content in contents if content)
+
+
+def _may_refuse_images(error: Exception, attempt: ModelAttempt) -> bool:
+    if isinstance(error, UserError | NotImplementedError):  # pydantic-ai knows that the model takes none
+        return True
+    if not isinstance(error, ModelHTTPError) or isinstance(attempt.failure(error), ContextFull):
+        return False
+    # llama.cpp and Ollama answer 500, and OpenRouter 404.
+    return error.status_code in _REFUSALS or "image" in str(error.body).lower()
