@@ -83,6 +83,7 @@ async def converse(
         NoAnswer: If a limit is reached, or no endpoint answers; `ContextFull` if the conversation is too long for one.
         NotRecorded: If a rehearsal has no answer.
     """
+    question = mind.instructed(question)
     by_name = {tool.name: tool for tool in tools}
     parameters = ModelRequestParameters(
         function_tools=[
@@ -138,6 +139,8 @@ async def first_answer(mind: Mind, question: ModelQuestion, request: Callable[[M
         # Without the clock for the first, or the error on a busy machine would name 0.996 s for `seconds=1`.
         left = deadline - time.monotonic() if failures else mind.seconds
         share = max(0.05, left / (len(mind.endpoints) - number))
+        if mind.last_seconds is not None and endpoint is mind.endpoints[-1]:
+            share = mind.last_seconds
         attempt = ModelAttempt(mind, question, endpoint, share)
         outcome = CallOutcome.SLOW  # if it is cancelled
         try:

@@ -1,6 +1,6 @@
 """`Mind`: the configuration of an agent's language models as plain data: endpoints, limits and recordings.
 
-It contains no secrets: an endpoint only names the environment variable with its key.
+An endpoint only names the environment variable with its key. Only a header in the user's `settings` may be a secret.
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ import os
 import re
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from fractions import Fraction
 from importlib.util import find_spec
 from ipaddress import ip_address
@@ -24,6 +24,7 @@ from hexdag_lab.model_calls.formats.format import TokenUsage
 from hexdag_lab.model_calls.prices import price_at
 from hexdag_lab.worker.reporter.agent_link import AgentLink
 
+from .model_names import likely_name
 from .prompt_context import TOKENS
 from .shown_pictures import ShownPicture
 
@@ -31,7 +32,8 @@ _VARIABLE = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 SECONDS = 60.0
 EXAMPLE = "openai:gpt-6.1-terra"  #: the provider's model that messages and documentation name
 ANSWER = 4000  #: tokens of an answer, for models that reason first
-STUDY_ANSWER, STUDY_SECONDS = 25_000, 600.0  #: for a turn in a study, in which a model may reason at length
+LONG_ANSWER = 25_000  #: tokens in a study, and after an answer was cut off; OpenAI's guide "Reasoning models" says so
+LONG_SECONDS = 600.0  #: for a call of a task, a plan or a study, as in the SDKs
 SHORT = 800  #: tokens that are enough without reasoning, where limits or a server leave no room for more
 
 
@@ -64,6 +66,13 @@ def check_extra() -> None:
         raise MissingExtra("an agent with a language model needs the extra llm; in a clone, run pip install '.[llm]'")
 
 
+def advice_on_name(model: str) -> str:
+    """Return how to name a model whose provider is missing or unknown."""
+    if name := likely_name(model):
+        return f"use {name!r}, or add url="
+    return f"use a name of pydantic-ai such as {EXAMPLE!r}, or add url="
+
+
 @dataclass(frozen=True)
 class Endpoint:
     """A language model and its address.
@@ -71,7 +80,8 @@ class Endpoint:
     Args:
         model: "provider:name", or the model's name at `url`.
         url: The address of an OpenAI-compatible server.
-        key: The name of the environment variable with the key for `url`. Known providers have their own.
+        key: The name of the environment variable with the key. Known providers have their own, which is used without
+            `key`, and with a warning if that variable is empty.
         output: How the schema of the answer is sent: "native" as a JSON schema, "tool" as a tool. None chooses one.
         price: The price of a million tokens as (in, out). Defaults to that of the lab's `Models`, or the public one.
 
@@ -89,10 +99,7 @@ class Endpoint:
     price: tuple[Any, Any] | None = None
 
     def __post_init__(self) -> None:
-        if not self.model:
-            raise SchemaError(f"model is empty; use a name such as {EXAMPLE!r}")
-        if self.url is None and ":" not in self.model:
-            raise SchemaError(f"model {self.model!r} has no provider; use 'openai:{self.model}', or add url=")
+        self._check_name()
         if self.key is not None and not _VARIABLE.fullmatch(self.key):
             raise SchemaError("key must be the name of an environment variable, not the key; key='OPENAI_API_KEY'")
         if self.url is not None:
@@ -110,6 +117,16 @@ class Endpoint:
             except (TypeError, ValueError):
                 raise SchemaError(f"price must be (in, out) for a million tokens, not {self.price!r}") from None
             object.__setattr__(self, "price", (exact(price_in, "price"), exact(price_out, "price")))
+
+    def _check_name(self) -> None:
+        model: object = self.model  # it is checked here
+        if not model:
+            raise SchemaError(f"model is empty; add a name, such as model={EXAMPLE!r}")
+        if not isinstance(model, str):
+            text = f"model must be a name such as {EXAMPLE!r}, not a ready {type(model).__name__}"
+            raise SchemaError(f"{text}; pass its settings as settings=, its address as url=, and its key with key=")
+        if self.url is None and ":" not in model:
+            raise SchemaError(f"model {model!r} has no provider; {advice_on_name(model)}")
 
     @property
     def name(self) -> str:
@@ -168,7 +185,9 @@ class Mind:
     tokens, cost   limits on the sum of its calls in one run; None: only the run's budget
     record, rehearse   a file to record answers in, or to replay them from
     reads      the nodes whose results it gets whole when it proposes or votes: names, or patterns such as "fit_*"
-    plans, watches   as in `LLMAgent`
+    plans, watches, instructions, settings   as in `LLMAgent`
+
+    An agent that was stored by an earlier release lacks the later fields, and goes on with their defaults.
     """
 
     endpoints: tuple[Endpoint, ...]
@@ -186,6 +205,13 @@ class Mind:
     reads: tuple[str, ...] = ()
     plans: bool = False
     watches: tuple[str, ...] = ()
+    #: the room of an answer after one was cut off at `answer_tokens`; None: it is not asked for again
+    most_tokens: int | None = field(default=None, kw_only=True)
+    #: the time of the last endpoint, in place of what the others have left of `seconds`
+    last_seconds: float | None = field(default=None, kw_only=True)
+    has_own_temperature: bool = field(default=False, kw_only=True)
+    instructions: str = field(default="", kw_only=True)
+    settings: Mapping[str, Any] | None = field(default=None, kw_only=True, repr=False, hash=False)
 
     def __post_init__(self) -> None:
         if self.record is not None and self.rehearse is not None:
@@ -208,6 +234,27 @@ class Mind:
     def sees_inputs(self) -> bool:
         """Whether its prompts have short values of the run's inputs."""
         return self.plans or bool(self.watches)
+
+    @property
+    def total_seconds(self) -> float:
+        """The most that one question takes, with all endpoints."""
+        if self.last_seconds is None:
+            return self.seconds
+        share = self.seconds / len(self.endpoints)
+        return self.seconds - share + self.last_seconds
+
+    def settings_of(self, endpoint: Endpoint) -> Mapping[str, Any]:
+        """Return the user's settings for an endpoint. The fallback gets none, since it may be of another provider."""
+        if self.settings is None or endpoint is not self.endpoints[0]:
+            return {}
+        return self.settings
+
+    def instructed(self, question: ModelQuestion) -> ModelQuestion:
+        """Return a question with the user's `instructions` after the lab's own."""
+        if not self.instructions:
+            return question
+        own_words = f"Instructions from the people you work for:\n{self.instructions}"
+        return replace(question, instructions=f"{question.instructions}\n\n{own_words}")
 
 
 @dataclass(frozen=True)

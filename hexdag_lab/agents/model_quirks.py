@@ -8,20 +8,25 @@ from __future__ import annotations
 import json
 import re
 from dataclasses import replace
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
-from pydantic_ai.messages import ModelResponse, TextPart, ToolCallPart
+from pydantic_ai.messages import ModelMessage, ModelResponse, TextPart, ToolCallPart
 from pydantic_ai.models import Model, ModelRequestParameters
 from pydantic_ai.models.openai import OpenAIChatModel, OpenAIResponsesModel
+from pydantic_ai.output import OutputObjectDefinition
 from pydantic_ai.providers.openai import OpenAIProvider
 from pydantic_ai.settings import ModelSettings
 
 from hexdag_lab.model_calls.question import REJECTED, other_limit_field
 
 from .model_config import Endpoint
+from .model_errors import refuses_tools, status_of, words_of
+from .portable_names import portable_names, portable_parameters, renamed_calls, renamed_messages
 from .portable_schema import portable
 
 _TOO_COMPLEX = re.compile("too many (optional )?parameters|too complex|too many states|grammar is too large", re.I)
+_ABOUT_NAMES = re.compile(r"name\b.*\bmatch|array schema missing items")
+_STRICT_PROVIDERS = ("openai", "azure", "anthropic", "bedrock")
 _FENCED = re.compile(r"```(?:json)?\s*(\{.*\})\s*```", re.DOTALL)
 
 
@@ -33,24 +38,40 @@ class ServerQuirks(NamedTuple):
         refuses_schema: DeepSeek takes no "json_schema", so the schema goes into the instructions.
         needs_responses: OpenAI's newer models take tools only in the Responses API.
         limit_field: The name of the token limit, if the usual one was refused.
+        refuses_tools: A small model may have no template for them.
+        refuses_answer_tool: Gemini cannot force a call with a large schema, so that goes into the instructions.
+        needs_portable_names: OpenAI and Anthropic take few characters in a name, also behind a gateway.
     """
 
     refuses_temperature: bool = False
     refuses_schema: bool = False
     needs_responses: bool = False
     limit_field: str = ""
+    refuses_tools: bool = False
+    refuses_answer_tool: bool = False
+    needs_portable_names: bool = False
+
+    @classmethod
+    def foreseen(cls, model: Model, endpoint: Endpoint) -> ServerQuirks:
+        """Return those that are known before the first request."""
+        return cls(needs_portable_names=endpoint.url is None and model.system in _STRICT_PROVIDERS)
 
     def after(self, error: Exception, endpoint: Endpoint, sent: dict[str, object]) -> ServerQuirks:
         """Return them with what an error shows about the body that was `sent`. What the user has chosen stays."""
-        said = str(getattr(error, "body", error))
-        if getattr(error, "status_code", None) not in (*REJECTED, None):  # None: pydantic-ai has foreseen the refusal
+        said = words_of(error)
+        needs_responses = "/responses" in said or "OpenAIResponsesModel" in said
+        if refuses_tools(error) and not needs_responses:
+            return self._replace(refuses_tools=True)
+        if status_of(error) not in (*REJECTED, None):  # None: pydantic-ai has foreseen the refusal
             return self
-        if "/responses" in said or "OpenAIResponsesModel" in said:
+        if needs_responses:
             return self._replace(needs_responses=True)
+        if _ABOUT_NAMES.search(said):
+            return self._replace(needs_portable_names=True)
         if sent.get("temperature") == 0 and "temperature" in said.lower():
             return self._replace(refuses_temperature=True)
         if _TOO_COMPLEX.search(said):  # Anthropic compiles a schema with at most 24 optional fields
-            return self._replace(refuses_schema=True)
+            return self._replace(refuses_schema=True, refuses_answer_tool=True)
         if (
             "response_format" in sent
             and endpoint.output is None
@@ -59,20 +80,51 @@ class ServerQuirks(NamedTuple):
             return self._replace(refuses_schema=True)
         return self._replace(limit_field=self.limit_field or other_limit_field(sent, said))
 
+    async def request(
+        self, model: Model, messages: list[ModelMessage], settings: ModelSettings, parameters: ModelRequestParameters
+    ) -> ModelResponse:
+        """Send a request as the server takes it. Its answer has the usual names, so a recording plays without this."""
+        model, settings, parameters = self.adapt(model, settings, parameters)
+        if not self.needs_portable_names:
+            return await model.request(messages, settings, parameters)
+        new_names = portable_names(parameters)
+        parameters = portable_parameters(parameters, new_names)
+        response = await model.request(renamed_messages(messages, new_names), settings, parameters)
+        return renamed_calls(response, {new: old for old, new in new_names.items()})
+
     def adapt(
         self, model: Model, settings: ModelSettings, parameters: ModelRequestParameters
     ) -> tuple[Model, ModelSettings, ModelRequestParameters]:
-        """Return a request as the server takes it. Its answer keeps its form, so a recording plays without this."""
+        """Return the model, the settings and the form of a request as the server takes them."""
         settings = settings.copy()
         if self.refuses_temperature and settings.get("temperature") == 0:
             del settings["temperature"]
+        if self.refuses_tools:
+            parameters = replace(parameters, function_tools=[])
+        if self.refuses_tools or self.refuses_answer_tool:
+            parameters = _with_answer_as_text(parameters, model)
         if self.refuses_schema and parameters.output_mode == "native":
             parameters = replace(parameters, output_mode="prompted")
         if isinstance(model, OpenAIChatModel) and self.needs_responses:
             model = OpenAIResponsesModel(model.model_name, provider=OpenAIProvider(openai_client=model.client))
         elif self.limit_field:
-            settings["extra_body"] = {self.limit_field: settings.pop("max_tokens")}
+            own_fields: Any = settings.get("extra_body") or {}
+            settings["extra_body"] = {**own_fields, self.limit_field: settings.pop("max_tokens")}
         return model, settings, parameters
+
+
+def _with_answer_as_text(parameters: ModelRequestParameters, model: Model) -> ModelRequestParameters:
+    """Return a request whose form is no tool. `with_answer_as_call` turns its answer into the call that was due."""
+    if len(parameters.output_tools) != 1:
+        return parameters
+    (tool,) = parameters.output_tools
+    return replace(
+        parameters,
+        output_mode="native" if model.profile.get("supports_json_schema_output") else "prompted",
+        output_object=OutputObjectDefinition(tool.parameters_json_schema, tool.name),
+        output_tools=[],
+        allow_text_output=True,
+    )
 
 
 def with_portable_form(parameters: ModelRequestParameters) -> ModelRequestParameters:

@@ -1,23 +1,25 @@
 """`LimitedModel`: the model of an endpoint, through which every request goes.
 
 Before a request it reserves the most that the request can take, and afterwards it books what it took. It waits out rate
-limits, and records or replays answers. The SDK's own retries are off. The error messages of endpoints are never shown,
-because they may contain the key.
+limits, asks again for an answer that was cut off, and records or replays answers. The SDK's own retries are off.
+`answer_room` decides how long an answer may be, and `model_errors` what an error means.
 """
 
 from __future__ import annotations
 
 import asyncio
+import inspect
 import logging
 import os
 import re
 import secrets
 import time
+from collections import Counter
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import asynccontextmanager, contextmanager, suppress
 from dataclasses import replace
 from fractions import Fraction
-from functools import cache
+from functools import cache, partial
 from hashlib import sha256
 from http import HTTPStatus
 from json import dumps
@@ -32,52 +34,44 @@ from pydantic_ai.models import Model, ModelRequestParameters, infer_model
 from pydantic_ai.models.openai import OpenAIChatModel
 from pydantic_ai.models.wrapper import WrapperModel
 from pydantic_ai.profiles.openai import OpenAIModelProfile
-from pydantic_ai.providers import infer_provider, infer_provider_class
+from pydantic_ai.providers import Provider, infer_provider, infer_provider_class
 from pydantic_ai.providers.openai import OpenAIProvider
 from pydantic_ai.settings import ModelSettings
 
 from hexdag_lab.core.base.errors import HexdagError, SchemaError
 from hexdag_lab.core.base.wording import counted
 from hexdag_lab.core.runs.agent_calls import Call, CallOutcome
-from hexdag_lab.core.runs.model_calls import DEFAULT_MODELS, AgentLimits, CallIntent
+from hexdag_lab.core.runs.model_calls import DEFAULT_MODELS, AgentLimits, CallIntent, Leeway
 from hexdag_lab.model_calls import tap
 from hexdag_lab.model_calls.failures import has_provider_failed
 from hexdag_lab.model_calls.formats.format import ModelAnswer, TokenUsage
 from hexdag_lab.model_calls.listener import CallListener, HeardCall
 from hexdag_lab.model_calls.prices import is_sold_by, price_at, price_of, price_of_answer, rates_shown
-from hexdag_lab.model_calls.question import ABOUT_LENGTH, REJECTED, has_renamed_limit
+from hexdag_lab.model_calls.question import REJECTED, has_renamed_limit
 from hexdag_lab.model_calls.receipts import may_be_billed
 from hexdag_lab.model_calls.recorder import recording
+from hexdag_lab.worker.reporter.attempt_calls import NeedsRoom
+from hexdag_lab.worker.surroundings.notices import warn_user
 
-from .model_config import ANSWER, EXAMPLE, SHORT, ContextFull, Endpoint, Mind, MissingExtra, ModelQuestion, NoAnswer
+from . import model_errors
+from .answer_room import AnswerRoom
+from .model_config import ContextFull, Endpoint, Mind, MissingExtra, ModelQuestion, NoAnswer, advice_on_name
 from .model_quirks import ServerQuirks, with_answer_as_call, with_portable_form
+from .model_settings import settings_for
 from .prompt_context import tokens_of
 from .recordings import Tape
 
 _log = logging.getLogger(__name__)
 
-#: the outcomes for errors of pydantic-ai, by class name; the first match along the bases of an error counts
-OUTCOMES = {
-    "ModelTimeoutError": CallOutcome.SLOW, "RunTimedOut": CallOutcome.SLOW, "TimeoutError": CallOutcome.SLOW,
-    "ModelConnectionError": CallOutcome.DOWN, "ModelAuthenticationError": CallOutcome.UNAUTHORISED,
-    "ModelRateLimitError": CallOutcome.RATE_LIMITED, "ModelQuotaExceededError": CallOutcome.RATE_LIMITED,
-    "ModelServerError": CallOutcome.SERVER_ERROR, "ModelUnavailableError": CallOutcome.SERVER_ERROR,
-    "OutputTokenLimitExceeded": CallOutcome.TRUNCATED, "UsageLimitExceeded": CallOutcome.OVER_LIMIT,
-    "UnexpectedModelBehavior": CallOutcome.MALFORMED, "NotRecorded": CallOutcome.NOT_RECORDED,
-    "SchemaError": CallOutcome.NOT_RECORDED,
-    "ModelAPIError": CallOutcome.REFUSED,
-}  # fmt: skip
 FIRST_WAIT = 0.25  #: seconds before the first retry; it doubles with each one
 LONGEST_WAIT = 20.0  #: seconds, unless the endpoint asks for more
 BEFORE_FALLBACK = 3.0  #: seconds for which a rate limit is waited out if there is another endpoint
 PART_TOKENS = 10  #: what a server adds around each part of a message, at most
 IMAGE_TOKENS = 5000  #: reserved for an image
 CACHE_WRITE = Fraction(5, 4)  #: the price of a token that is written to a provider's cache, against a plain one
-MAX_RETRIES = 2  #: after an error of the server, as in the SDKs
-_ABOUT_CONTEXT = re.compile(r"context[ _](length|size|window)|prompt is too long", re.IGNORECASE)
+MAX_RETRIES = 2  #: after an error of the server or a dropped connection, as in the SDKs
 _VARIABLE = re.compile(r"\b[A-Z][A-Z0-9]*(?:_[A-Z0-9]+)+\b")
 _EXTRA = re.compile(r"pydantic-ai-slim\[[\w,-]+\]")
-_SHORT_CONTEXT: dict[tuple[Endpoint, int], int] = {}  # for a length of answers that a server refuses, one it accepts
 _QUIRKS: dict[Endpoint, ServerQuirks] = {}
 _SHOWN_RATES: dict[Endpoint, tuple[Fraction, Fraction]] = {}  # of the model that has answered for a deployment
 
@@ -100,14 +94,47 @@ def check_provider(endpoint: Endpoint) -> None:
         raise MissingExtra(f"model {endpoint.model!r} needs its provider's package; pip install '{extra}'") from error
     except ValueError:
         text = f"model {endpoint.model!r} has the unknown provider {endpoint.host!r}"
-        raise SchemaError(f"{text}; use a name of pydantic-ai such as {EXAMPLE!r}, or add url=") from None
+        raise SchemaError(f"{text}; {advice_on_name(endpoint.model)}") from None
     try:
-        infer_provider(endpoint.host)
+        _provider_with(_own_key(endpoint), endpoint.host)
     except errors.UserError as error:
-        names = " or ".join(dict.fromkeys(_VARIABLE.findall(str(error))))
+        own_name = [endpoint.key] if endpoint.key and not os.environ.get(endpoint.key) else []
+        names = " or ".join(dict.fromkeys([*own_name, *_VARIABLE.findall(str(error))]))
         what = f"the environment variable {names}" if names else "credentials"
         text = f"model {endpoint.model!r} needs {what}; set it in the process of the lab"
         raise NoAnswer(CallOutcome.UNAUTHORISED, text) from None
+
+
+def why_key_is_unused(endpoint: Endpoint) -> str:
+    """Return why the `key` of a known provider is not sent, so that another account may pay; empty if it is."""
+    if endpoint.key is None:
+        return ""
+    if not _takes_key(endpoint.host):
+        return f"{endpoint.host} takes no key, so its own login is used; leave out key={endpoint.key!r}"
+    if not os.environ.get(endpoint.key):
+        text = f"the environment variable {endpoint.key} is empty, so the usual key of {endpoint.host} is used"
+        return f"{text}; set it where the lab and its workers run"
+    return ""
+
+
+def _takes_key(provider: str) -> bool:
+    return provider.startswith("gateway/") or "api_key" in inspect.signature(infer_provider_class(provider)).parameters
+
+
+def _own_key(endpoint: Endpoint) -> str | None:
+    """Return the key that the user has named for a known provider; None if that has to find its own."""
+    return None if why_key_is_unused(endpoint) else endpoint.secret()
+
+
+def _provider_with(key: str | None, name: str) -> Provider[Any]:
+    if key is None:
+        return infer_provider(name)
+    if name.startswith("gateway/"):
+        from pydantic_ai.providers.gateway import gateway_provider
+
+        return gateway_provider(name.removeprefix("gateway/"), api_key=key)
+    make_provider: Callable[..., Provider[Any]] = infer_provider_class(name)
+    return make_provider(api_key=key)
 
 
 @asynccontextmanager
@@ -136,7 +163,7 @@ def _model(endpoint: Endpoint, mind: Mind) -> tuple[Model, AsyncOpenAI | None]:
         )
         return OpenAIChatModel(endpoint.name, provider=OpenAIProvider(openai_client=client), profile=profile), client
     try:
-        model = infer_model(endpoint.model)
+        model = _known_model(endpoint)
     except (ImportError, errors.UserError):  # this process lacks what the one that made the agent had
         try:
             check_provider(endpoint)
@@ -147,6 +174,14 @@ def _model(endpoint: Endpoint, mind: Mind) -> tuple[Model, AsyncOpenAI | None]:
     if hasattr(sdk, "max_retries"):
         sdk.max_retries = 0
     return model, None
+
+
+def _known_model(endpoint: Endpoint) -> Model:
+    if (key := _own_key(endpoint)) is not None:
+        return infer_model(endpoint.model, partial(_provider_with, key))
+    if why := why_key_is_unused(endpoint):  # a worker may lack a variable that the agent's own process has
+        warn_user(why)
+    return infer_model(endpoint.model)
 
 
 @cache
@@ -162,7 +197,10 @@ class ModelAttempt:
         self.mind, self.question, self.endpoint, self.seconds = mind, question, endpoint, seconds
         self.began = time.monotonic()
         self.tokens, self.cost, self.requests = (0, 0), Fraction(0), 0
+        self.room = AnswerRoom(mind, question, endpoint)  # of the request that is under way
         self.answer_tokens = mind.answer_tokens  # the length that the latest request allowed
+        self.leeway: Leeway = ""  # of the length that is being reserved
+        self.was_cut_off = False
         self.id = secrets.token_hex(8)
         self.listener = CallListener()
         self.heard: HeardCall | None = None  # the latest request, if the lab has seen it
@@ -171,6 +209,10 @@ class ModelAttempt:
         self.objections: list[str] = []  # against the latest answer
         self.timeout: asyncio.Timeout | None = None  # while its requests run
         self.paused_seconds = 0.0
+
+    @property
+    def has_fallback(self) -> bool:
+        return self.endpoint is not self.mind.endpoints[-1]
 
     @contextmanager
     def paused(self) -> Iterator[None]:
@@ -191,8 +233,7 @@ class ModelAttempt:
 
     def may_wait(self, seconds: float) -> bool:
         """Whether there is time for another request after waiting."""
-        last = self.endpoint is self.mind.endpoints[-1]
-        patience = self.seconds if last else min(self.seconds, BEFORE_FALLBACK)
+        patience = min(self.seconds, BEFORE_FALLBACK) if self.has_fallback else self.seconds
         return time.monotonic() + seconds < self.began + 0.9 * patience
 
     @contextmanager
@@ -220,7 +261,7 @@ class ModelAttempt:
         if link is not None:
             intent = CallIntent(self.id, self.endpoint.name, self.endpoint.host, amount, tokens=tokens, limits=limits)
             with suppress(HexdagError):  # nobody leads the lab, or the agent is no member of this run
-                return await link.reserve(replace(intent, seconds=self.seconds))
+                return await link.reserve(replace(intent, seconds=self.seconds, leeway=self.leeway))
         return spending.why_over(limits, tokens, amount)
 
     def book(self, tokens: tuple[int, int], cost: Fraction) -> None:
@@ -254,12 +295,12 @@ class ModelAttempt:
             item=None if link is None else link.item,
             reservation=self.id,
             text=text,
+            was_cut_off=self.was_cut_off,
         )
 
     def outcome_of(self, error: Exception) -> CallOutcome:
         """Return what an error means. pydantic-ai takes an outage inside a 200 for a bad answer."""
-        bases = (base.__name__ for base in type(error).__mro__)
-        outcome = next((OUTCOMES[base] for base in bases if base in OUTCOMES), CallOutcome.REFUSED)
+        outcome = model_errors.outcome_by_class(error)
         if outcome not in (CallOutcome.REFUSED, CallOutcome.MALFORMED) or self.heard is None:
             return outcome
         end = self.heard.end
@@ -268,51 +309,72 @@ class ModelAttempt:
         return outcome
 
     def failure(self, error: Exception) -> NoAnswer:
-        """Return the outcome of an error, with its cause and fix."""
+        """Return the outcome of an error, with its cause, its fix and the provider's reason."""
         if isinstance(error, NoAnswer):
             return error
-        outcome = self.outcome_of(error)
+        outcome, status = self.outcome_of(error), model_errors.status_of(error)
         host, name = self.endpoint.host, self.endpoint.name
-        status = getattr(error, "status_code", None)
         code = f" (HTTP {status})" if status else ""
-        key = f" in {self.endpoint.key}" if self.endpoint.key else ""
-        wrong = f": {'; '.join(self.objections)}" if self.objections else ""
-        is_about_account = outcome is CallOutcome.SERVER_ERROR and status in (400, 402)
-        if is_about_account:
-            return NoAnswer(CallOutcome.UNAUTHORISED, f"{host} refuses the account{code}; check its credit and its key")
+        reason = self._reason(error, outcome)
+        if model_errors.is_context_full(error):
+            text = f"the prompt is too long for {name} at {host}{code}"
+            return ContextFull(CallOutcome.REFUSED, f"{text}{ContextFull.FIX}{reason}")
+        if outcome is CallOutcome.SERVER_ERROR and status in (HTTPStatus.BAD_REQUEST, HTTPStatus.PAYMENT_REQUIRED):
+            text = f"{host} refuses the account{code}; check its credit and its key"
+            return NoAnswer(CallOutcome.UNAUTHORISED, text + reason)
         if isinstance(error, errors.ModelQuotaExceededError):
-            return NoAnswer(outcome, f"the quota at {host} is used up{code}; check the account's credit")
-        about_context = status in (400, 413) and _ABOUT_CONTEXT.search(str(getattr(error, "body", "")))
-        if about_context or isinstance(error, errors.ModelContextWindowExceededError):
-            return ContextFull(outcome, f"the prompt is too long for {name} at {host}{code}{ContextFull.FIX}")
+            return NoAnswer(outcome, f"the quota at {host} is used up{code}; check the account's credit{reason}")
+        return NoAnswer(outcome, self._cause_and_fix(error, outcome, code) + reason)
+
+    def _reason(self, error: Exception, outcome: CallOutcome) -> str:
+        """Return what the provider or pydantic-ai has said against a request, as the end of a message."""
+        if model_errors.status_of(error) is None and outcome not in (CallOutcome.REFUSED, CallOutcome.SERVER_ERROR):
+            return ""
+        keys = [os.environ.get(self.endpoint.key or "", "")]
+        keys += [] if self.heard is None else self.heard.request.secrets_in_errors
+        reason = model_errors.reason_of(error, keys)
+        return f'. The reason given is "{reason}"' if reason else ""
+
+    def _cause_and_fix(self, error: Exception, outcome: CallOutcome, code: str) -> str:
+        host, name = self.endpoint.host, self.endpoint.name
+        has_own_key = self.endpoint.key is not None and os.environ.get(self.endpoint.key)
+        key = f" in {self.endpoint.key}" if has_own_key else ""
+        wrong = f": {'; '.join(self.objections)}" if self.objections else ""
         requests = counted(self.requests, "request")
+        more_time = "raise seconds"
+        more_patience = "raise seconds to wait longer"
+        if self.has_fallback:
+            more_time += f" above {self.mind.seconds:g}, since a model with a fallback gets half of them"
+            more_patience = "leave out fallback= to wait for it"
         sentences = {
-            CallOutcome.SLOW: f"{name} at {host} did not respond within {self.seconds:.3g} s; raise seconds",
+            CallOutcome.SLOW: f"{name} at {host} did not respond within {self.seconds:.3g} s; {more_time}",
             CallOutcome.DOWN: f"{host} is unreachable; check the address, and that it is running",
             CallOutcome.UNAUTHORISED: f"{host} refuses the key{key}{code}; check the key and its access to {name}",
-            CallOutcome.RATE_LIMITED: f"the rate limit of {host} is reached{code}; raise seconds to wait longer",
+            CallOutcome.RATE_LIMITED: f"the rate limit of {host} is reached{code}; {more_patience}",
             CallOutcome.SERVER_ERROR: f"{host} has an internal error{code}; retry later",
             CallOutcome.TRUNCATED: self.cut_off(),
             CallOutcome.OVER_LIMIT: f"{name} gave no answer in {requests}; raise looks or retries",
             CallOutcome.MALFORMED: f"{name} gave no valid answer in {requests}{wrong}",
             CallOutcome.NOT_RECORDED: str(error),
         }
-        refused = f"{name} at {host} refuses the request{code}: {type(error).__name__}"
-        if "response_format" in str(getattr(error, "body", "")):
-            refused += '; try output="tool"'
-        elif "temperature" in str(getattr(error, "body", "")):
-            refused += "; try temperature=None"
-        return NoAnswer(outcome, sentences.get(outcome, refused))
+        if outcome in sentences and not model_errors.refuses_tools(error):
+            return sentences[outcome]
+        advice = model_errors.advice_after_refusal(error, has_settings=bool(self.mind.settings_of(self.endpoint)))
+        return f"{name} at {host} refuses the request{code}; {advice}".removesuffix("; ")
 
     def cut_off(self) -> str:
         """Say that the answer was cut off, and by which limit."""
-        if self.answer_tokens == self.mind.answer_tokens:
-            fix = "raise answer_tokens"
-        elif (self.endpoint, self.mind.answer_tokens) in _SHORT_CONTEXT:
-            fix = f"the server refuses answer_tokens={self.mind.answer_tokens}, so lower it or enlarge the context"
-        else:
-            fix = "no more tokens were available, so raise tokens, cost or the run's budget"
+        fixes = {
+            "option": "raise answer_tokens",
+            "server": "the server allows no more, so ask for a shorter answer, or enlarge the model's context",
+            "money": "no more tokens were available, so raise tokens, cost or the run's budget",
+        }
+        fix = fixes[self.room.bound_of(self.answer_tokens)]
         return f"{self.endpoint.name}'s answer was cut off at {self.answer_tokens} tokens; {fix}"
+
+
+class _NoMoreRoom(Exception):
+    """The money or the server allows no longer answer than the one that was cut off."""
 
 
 class LimitedModel(WrapperModel):
@@ -325,56 +387,84 @@ class LimitedModel(WrapperModel):
         self._attempt, self._recording_key = attempt, recording_key
         self._mind, self._endpoint = attempt.mind, attempt.endpoint
         self._cached = cached and attempt.endpoint.url is None  # other servers may refuse the fields
-        self._quirks = _QUIRKS.get(attempt.endpoint, ServerQuirks())
+        self._quirks = _QUIRKS.get(attempt.endpoint) or ServerQuirks.foreseen(wrapped, attempt.endpoint)
+        self._prompt_tokens = 0  # of the request that is under way, as far as they are known
 
     async def request(
         self, messages: list[ModelMessage], model_settings: ModelSettings | None, parameters: ModelRequestParameters
     ) -> ModelResponse:
-        """Return the answer. Retries after the provider's trouble, and without what the server refuses."""
+        """Return the answer. If it is cut off, ask once more with all the room that there is."""
         attempt = self._attempt
-        wanted = self._endpoint, self._mind.answer_tokens
-        longest = _SHORT_CONTEXT.get(wanted, self._mind.answer_tokens)
-        retries = 0
+        attempt.room = room = AnswerRoom(self._mind, attempt.question, self._endpoint)
+        response = await self._request_with_retries(messages, parameters)
+        if not self._is_asked_again(response):
+            return response
+        room.note_cut(attempt.answer_tokens)
+        attempt.was_cut_off = True
+        self._prompt_tokens = response.usage.input_tokens
+        try:
+            return await self._request_with_retries(messages, parameters)
+        except _NoMoreRoom:
+            attempt.answer_tokens = room.cut_at
+            return response
+
+    def _is_asked_again(self, response: ModelResponse) -> bool:
+        return response.finish_reason == "length" and self._attempt.room.may_ask_again(self._attempt.answer_tokens)
+
+    async def _request_with_retries(
+        self, messages: list[ModelMessage], parameters: ModelRequestParameters
+    ) -> ModelResponse:
+        """Return an answer. Retries after the provider's trouble, and without what the server refuses."""
+        room, is_first_turn = self._attempt.room, len(messages) == 1
+        retries = Counter[bool]()  # by whether the server was only busy, which must not use up those for its errors
         while True:
             try:
-                response = await self._request_once(messages, parameters, longest)
+                response = await self._request_once(messages, parameters, room.longest)
+            except NeedsRoom:
+                room.grow()
             except (errors.ModelAPIError, errors.UnexpectedModelBehavior) as error:
-                if (wait := self._wait_after(error, retries)) is not None:
-                    retries += 1
-                    await asyncio.sleep(wait)
-                elif self._learn_from(error):
+                if self._learn_from(error, parameters):
                     continue
-                elif _refuses_length(error) and attempt.answer_tokens > SHORT:
-                    longest = ANSWER if attempt.answer_tokens > ANSWER and len(messages) == 1 else SHORT
-                else:
+                if model_errors.refuses_length(error):
+                    refused, refusal = self._attempt.answer_tokens, model_errors.message_of(error)
+                    if not room.shrink(refused, refusal, self._prompt_tokens, is_first_turn=is_first_turn):
+                        raise
+                    continue
+                is_busy = isinstance(error, errors.ModelRateLimitError | errors.ModelUnavailableError)
+                if (wait := self._wait_after(error, retries[is_busy], is_busy=is_busy)) is None:
                     raise
+                retries[is_busy] += 1
+                await asyncio.sleep(wait)
             else:
-                if longest < self._mind.answer_tokens and len(messages) == 1:  # a long conversation proves nothing
-                    _SHORT_CONTEXT[wanted] = longest
+                room.note_accepted(is_first_turn=is_first_turn)
                 _QUIRKS[self._endpoint] = self._quirks
                 return response
 
-    def _wait_after(self, error: Exception, retries: int) -> float | None:
+    def _wait_after(self, error: Exception, retries: int, *, is_busy: bool) -> float | None:
         """Return the seconds after which the same request may get an answer; None if it is not sent again."""
-        status = getattr(error, "status_code", None)
+        attempt, status = self._attempt, model_errors.status_of(error)
         if status in REJECTED:
             return None
-        if not isinstance(error, errors.ModelRateLimitError | errors.ModelUnavailableError):
-            has_fallback = self._endpoint is not self._mind.endpoints[-1]
-            is_server_error = (
-                status == HTTPStatus.REQUEST_TIMEOUT or self._attempt.outcome_of(error) is CallOutcome.SERVER_ERROR
-            )
-            if has_fallback or not is_server_error or retries >= MAX_RETRIES:
+        if not is_busy:
+            has_failed = attempt.outcome_of(error) in (CallOutcome.SERVER_ERROR, CallOutcome.DOWN)
+            may_pass = has_failed or status == HTTPStatus.REQUEST_TIMEOUT
+            if attempt.has_fallback or not may_pass or retries >= MAX_RETRIES:
                 return None
         wait = max(getattr(error, "retry_after", None) or 0.0, min(FIRST_WAIT * 2.0**retries, LONGEST_WAIT))
-        return wait if self._attempt.may_wait(wait) else None
+        return wait if attempt.may_wait(wait) else None
 
-    def _learn_from(self, error: Exception) -> bool:
+    def _learn_from(self, error: Exception, parameters: ModelRequestParameters) -> bool:
         """Return whether an error shows how to ask in another way."""
+        if model_errors.refuses_tools(error) and self._needs_tools(parameters):
+            return False
         known = self._quirks
         heard = self._attempt.heard
         self._quirks = known.after(error, self._endpoint, {} if heard is None else heard.request.body)
         return self._quirks != known
+
+    def _needs_tools(self, parameters: ModelRequestParameters) -> bool:
+        """The only tool of a vote or a proposal shows more of the graph."""
+        return bool(parameters.function_tools) and self._attempt.question.purpose not in ("vote", "propose")
 
     async def _request_once(
         self, messages: list[ModelMessage], parameters: ModelRequestParameters, longest: int
@@ -382,7 +472,8 @@ class LimitedModel(WrapperModel):
         """Reserve the most that a request may cost, send it, and book what it has cost."""
         counted, text = _unsent(messages, parameters, self._attempt.question.instructions)
         prompt = counted + tokens_of(text)
-        await self._reserve(prompt, counted + len(text.encode()), longest)
+        self._prompt_tokens = max(self._prompt_tokens, prompt)
+        await self._reserve(prompt, counted + len(text.encode()))
         tokens, cost = (0, 0), None
         try:
             response = await self._send(messages, parameters)
@@ -394,7 +485,8 @@ class LimitedModel(WrapperModel):
             return response
         except BaseException as error:
             heard = self._attempt.heard
-            if _may_be_billed(error) and (heard is None or may_be_billed(heard.end)):
+            is_lost = isinstance(error, asyncio.CancelledError) or model_errors.may_have_been_billed(error)
+            if is_lost and (heard is None or may_be_billed(heard.end)):
                 tokens = (prompt, self._attempt.answer_tokens)
                 self._attempt.is_estimate = True
             raise
@@ -408,21 +500,21 @@ class LimitedModel(WrapperModel):
         if cost is None and any(tokens) and self._mind.cost is not None and self._mind.rehearse is None:
             _warn_of_unknown_price(self._endpoint.name)
 
-    async def _reserve(self, prompt: int, prompt_bytes: int, longest: int) -> None:
+    async def _reserve(self, prompt: int, prompt_bytes: int) -> None:
         """Reserve a request, with a short answer if a long one does not fit. A token has at least one byte."""
         attempt, why = self._attempt, ""
         priced = int(prompt_bytes * CACHE_WRITE) if self._cached else prompt_bytes
-        for answer in dict.fromkeys(min(longest, length) for length in (longest, ANSWER, SHORT)):
-            last_answer = attempt.last_answer or attempt.question.spending().last_answer
-            if why and last_answer > answer:  # after a long answer, a short one would be cut off and paid for in vain
-                break
-            price = self._price((priced, answer))
+        for length in attempt.room.lengths(attempt.last_answer or attempt.question.spending().last_answer):
+            price = self._price((priced, length.tokens))
             if price is None and self._endpoint.url is not None:  # it may be free, so an empty budget does not stop it
                 price = Fraction(0)
-            why = await self._reserve_exactly(prompt + answer, price)
+            attempt.leeway = length.leeway
+            why = await self._reserve_exactly(prompt + length.tokens, price)
             if not why:
-                attempt.answer_tokens = answer
+                attempt.answer_tokens = length.tokens
                 return
+        if attempt.room.cut_at:
+            raise _NoMoreRoom
         raise NoAnswer(CallOutcome.OVER_LIMIT, why)
 
     async def _reserve_exactly(self, tokens: int, cost: Fraction | None) -> str:
@@ -434,19 +526,19 @@ class LimitedModel(WrapperModel):
         if mind.rehearse is not None:
             run = self._attempt.question.spending().run
             return _response(tape_of(mind.rehearse).play(self._recording_key(messages), run))
-        settings = ModelSettings(max_tokens=self._attempt.answer_tokens, timeout=self._attempt.seconds)
+        attempt = self._attempt
+        settings = settings_for(mind, self._endpoint, self.wrapped)
+        settings |= ModelSettings(max_tokens=attempt.answer_tokens, timeout=attempt.seconds)
         if self._cached:
-            settings["cache"] = True
-        reasons = self.profile.get("supports_thinking" if self._endpoint.url is None else "thinking_enabled_by_default")
-        if mind.temperature is not None and (mind.temperature or not reasons):  # these models refuse the default
-            settings["temperature"] = mind.temperature
-        if self._attempt.question.purpose == "propose":
+            settings.setdefault("cache", True)
+        if attempt.question.purpose == "propose":
             parameters = with_portable_form(parameters)
-        model, settings, parameters = self._quirks.adapt(self.wrapped, settings, parameters)
-        with self._attempt.listening():
-            response = await model.request(messages, settings, parameters)
+        quirks = self._quirks._replace(refuses_tools=False) if self._needs_tools(parameters) else self._quirks
+        with attempt.listening():
+            response = await quirks.request(self.wrapped, messages, settings, parameters)
         response = with_answer_as_call(response, parameters)
-        if mind.record is not None:
+        # Whether a rehearsal would be cut off here too depends on which of its tasks has run first.
+        if mind.record is not None and not self._is_asked_again(response):
             tape_of(mind.record).record(self._recording_key(messages), ModelMessagesTypeAdapter.dump_json([response]))
         return response
 
@@ -505,19 +597,6 @@ def has_public_price(endpoint: Endpoint) -> bool:
 
 def _public_price(endpoint: Endpoint, usage: TokenUsage) -> Fraction | None:
     return price_of(DEFAULT_MODELS, endpoint.url or endpoint.host, endpoint.name, usage)
-
-
-def _refuses_length(error: Exception) -> bool:
-    if not isinstance(error, errors.ModelHTTPError) or error.status_code not in REJECTED:
-        return False
-    return not error.body or bool(ABOUT_LENGTH.search(str(error.body)))
-
-
-def _may_be_billed(error: BaseException) -> bool:
-    """Whether the model may have worked on a request whose answer was lost."""
-    if isinstance(error, errors.ModelConnectionError):
-        return error.phase == "read"
-    return isinstance(error, asyncio.CancelledError | errors.UnexpectedModelBehavior)
 
 
 def _unsent(messages: list[ModelMessage], parameters: ModelRequestParameters, instructions: str) -> tuple[int, str]:

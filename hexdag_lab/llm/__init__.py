@@ -11,8 +11,8 @@ requests themselves are sent by `hexdag_lab.agents.model_client`, which studies 
 """
 
 # In 0.10 this was one module. Stored agents and users' programs still look for these names here.
-from .agent import GRACE, LLMAgent
-from .asking import RULES
+from .agent import LLMAgent
+from .asking import GRACE, RULES
 from .proposing.drafting import MAX_OPERATIONS_IN_PLAN
 from .proposing.occasions import Proposes, Replies
 from .proposing.prompts import (

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import warnings
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from difflib import get_close_matches
 from fnmatch import fnmatchcase
@@ -13,22 +13,25 @@ from hexdag_lab.agent_tools.model_experimenter import Experiments
 from hexdag_lab.agents.agent import Agent, node_names
 from hexdag_lab.agents.model_config import (
     ANSWER,
+    LONG_ANSWER,
+    LONG_SECONDS,
     SECONDS,
-    STUDY_ANSWER,
-    STUDY_SECONDS,
     Endpoint,
     Mind,
     MissingExtra,
     NoAnswer,
     check_extra,
 )
+from hexdag_lab.agents.model_settings import checked_settings, unknown_settings
 from hexdag_lab.core.base.errors import HexdagError, SchemaError
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.machine.events import UNHOOKED, AnyEvent
 from hexdag_lab.core.machine.execution.holds import is_about_nodes
+from hexdag_lab.core.votes.agent import Role
 from hexdag_lab.lab import Run
 
+from .asking import GRACE
 from .proposing.drafting import Occasion, draft_change
 from .proposing.occasions import WORD, Proposes, Replies
 from .proposing.prompts import (
@@ -45,7 +48,12 @@ from .voting import Votes
 from .working.own_tools import checked_tools
 from .working.runs import Runs, Works
 
-GRACE = 5.0  #: seconds that the lab waits longer than the agent's own timeout
+
+class _DefaultTemperature(float):
+    """Tells the default from a temperature of 0 that the user has set."""
+
+
+_DEFAULT_TEMPERATURE = _DefaultTemperature(0)
 
 
 @dataclass(slots=True, eq=False)
@@ -58,8 +66,9 @@ class LLMAgent(Agent):
     first 400 characters of each plain input, without secrets. An input with a secret fills only a parameter of the same
     name. The model is told to follow a person's words, and to treat those of other agents as opinions.
 
-    An error of the server is retried twice. If a server refuses the temperature 0, a JSON schema, the token limit or
-    tools in a chat, the agent asks again in another way. If it ignores `tool_choice` and returns the JSON as text, that
+    A rate limit is waited out, and an error of the server or a dropped connection is retried twice. With a fallback,
+    that is asked instead. If a server refuses the temperature 0, a JSON schema, the token limit or tools that the agent
+    can do without, the agent asks again in another way. If it ignores `tool_choice` and returns the JSON as text, that
     answer counts. Recordings of earlier releases still play; if one has no answer to a request for changes, the agent
     proposes nothing.
 
@@ -69,8 +78,8 @@ class LLMAgent(Agent):
     Args:
         model: A model name of pydantic-ai, or the name of a model at `url`.
         url: The address of an OpenAI-compatible server.
-        key: The name of the environment variable with the key for `url`. Known providers have their own, such as
-            `OPENAI_API_KEY`.
+        key: The name of the environment variable with the first model's key. Known providers have their own, such as
+            `OPENAI_API_KEY`, which is used with a warning if this one is empty.
         fallback: A model or `Endpoint` to use if the first one does not answer.
         goal: The goal of the lab, by which the agent judges and proposes.
         votes: Whether it votes. If not, it has no weight, and no vote waits for it.
@@ -89,18 +98,23 @@ class LLMAgent(Agent):
             conversations, and it can propose new prompts for that stage.
         runs: Whether it runs the nodes that are assigned to it.
         may: "add" only adds nodes of the catalog. "edit" also removes nodes, and adds or removes edges.
-        seconds: The timeout for one question with all retries, after which the agent counts as absent. Defaults
-            to a minute, and for a turn in a study to ten.
+        seconds: The timeout for one question with all retries, after which the agent counts as absent. With a
+            fallback, the first model gets half of it. Defaults to a minute. A call for a node, a planner's turn or a
+            study has ten; with a fallback, the first model then has 30 seconds, except in a study.
         retries: How many times it may correct an invalid answer.
         looks: How many times it may ask for more of the graph. Defaults to 2, or to 0 with `url`.
         tokens: The token limit for all its calls in one run and that run's studies.
         cost: The cost limit for these calls. They also count towards the run's budget.
         price: The price of a million tokens as (in, out), if it is not publicly known.
         output: How the schema of the answer is sent; see `Endpoint`.
-        answer_tokens: The longest answer, including the model's reasoning. Defaults to 4,000, and in a study to 25,000.
+        answer_tokens: The longest answer, including the model's reasoning. By default, an answer has room for 4,000,
+            and in a study for 25,000. If one for a node or a plan is cut off below this limit, which then defaults
+            to 25,000, it is asked for once more with the most room that the money and the server allow. The agent's
+            later calls in that run begin with that room.
         context_tokens: The token limit for each description of the graph in a prompt. Code gets twice as many.
             Above 250,000, it also raises the limit for the tables that a node gets.
-        temperature: The sampling temperature. None leaves it to the model.
+        temperature: The sampling temperature. None leaves it to the model. Defaults to 0, and to None for a model that
+            is known to think.
         record: A file to record answers in.
         rehearse: A file to replay answers from, instead of asking a model.
         tools: What it may call while it runs a node, and never for a vote or a proposal: functions with `@hx.tool`, or
@@ -108,6 +122,10 @@ class LLMAgent(Agent):
             With `tools` or `does`, its calls in nodes are replayed, and wait for money, like those of your own code.
         calls: With `tools` or `does`, how often it may call its model for one node, and once more for each
             note. Then that node fails.
+        instructions: Your own words, which are added to all of its prompts, also for votes. With other instructions,
+            it has to earn its trust anew.
+        settings: pydantic-ai's settings for the first model, such as `{"thinking": "low"}`. In place of `max_tokens`
+            and `timeout`, use `answer_tokens` and `seconds`.
 
     Raises:
         ImportError: If the extra or the provider's package is not installed.
@@ -135,64 +153,94 @@ class LLMAgent(Agent):
     output: Literal["native", "tool"] | None = None
     answer_tokens: int | None = None
     context_tokens: int = 1500
-    temperature: float | None = 0.0
+    temperature: float | None = _DEFAULT_TEMPERATURE
     record: str | None = None
     rehearse: str | None = None
     watches: Any = field(default=(), kw_only=True)
     tools: Any = field(default=(), kw_only=True)
     calls: int = field(default=25, kw_only=True)
+    instructions: str = field(default="", kw_only=True)
+    settings: Mapping[str, Any] | None = field(default=None, kw_only=True, repr=False)  # a header may have a key
     catalogued: bool = field(default=True, init=False)
     mind: Mind = field(init=False, repr=False)
 
     def __post_init__(self) -> None:
         check_extra()
-        first = Endpoint(self.model, self.url, self.key, self.output, self.price)
-        second = Endpoint(self.fallback) if isinstance(self.fallback, str) else self.fallback
-        if self.may not in ("add", "edit"):
-            raise SchemaError(f"{self.id}: may must be 'add' or 'edit', not {self.may!r}")
-        looks = (0 if self.url else 2) if self.looks is None else self.looks
-        seconds = SECONDS if self.seconds is None else self.seconds
-        study_limits: dict[str, Any] = {
-            "seconds": self.seconds or STUDY_SECONDS,
-            "answer_tokens": self.answer_tokens or STUDY_ANSWER,
-        }
-        self.answer_tokens = ANSWER if self.answer_tokens is None else self.answer_tokens
-        self.mind = mind = Mind(
-            tuple(each for each in (first, second) if each is not None), self.goal, seconds, self.retries, looks,
-            self.answer_tokens, self.context_tokens, self.temperature, self.tokens, self.cost,
-            None if self.record is None else str(self.record), None if self.rehearse is None else str(self.rehearse),
-            node_names(self.reads), self.plans, node_names(self.watches or ()),
-        )  # fmt: skip
+        self._check_options()
+        self.mind = mind = self._make_mind()
         self._check_access()
-        self.seconds = seconds + GRACE
+        # A task or a plan may take minutes, while a vote must not keep its proposal open for that long.
+        patient_mind = replace(mind, last_seconds=LONG_SECONDS) if self.seconds is None else mind
+        study_tokens = self.answer_tokens or LONG_ANSWER
+        study_mind = replace(mind, seconds=self.seconds or LONG_SECONDS, answer_tokens=study_tokens)
+        self.answer_tokens = mind.answer_tokens
+        self.seconds = mind.seconds + GRACE
         if self.votes and self.vote is None:
             self.vote = Votes(mind)
-        self._set_up_proposing()
-        self._set_up_running()
+        self._set_up_proposing(patient_mind)
+        self._set_up_running(patient_mind)
         if self.experiment is None and self.public_key is None:
-            self.experiment = Experiments(replace(mind, **study_limits))
+            self.experiment = Experiments(study_mind)
         if not self.family:
-            self.family = f"{first.host}/{first.name}"
+            self.family = f"{mind.endpoints[0].host}/{mind.endpoints[0].name}"
         self.capabilities = frozenset({*self.capabilities, "llm"})
         super(LLMAgent, self).__post_init__()  # `dataclass(slots=True)` replaces the class, so name it
 
-    def _set_up_running(self) -> None:
+    def _check_options(self) -> None:
+        if not self.model and isinstance(self.role, str) and self.role not in (*Role,):
+            text = f"{self.id}: the second argument is the role, and not the model"
+            raise SchemaError(f"{text}; write hx.LLMAgent({self.id!r}, model={self.role!r})")
+        if self.may not in ("add", "edit"):
+            raise SchemaError(f"{self.id}: may must be 'add' or 'edit', not {self.may!r}")
+        instructions: object = self.instructions  # it is checked here
+        if not isinstance(instructions, str):
+            raise SchemaError(f'{self.id}: instructions must be text, such as "Check the units", not {instructions!r}')
+
+    def _make_mind(self) -> Mind:
+        endpoints = [Endpoint(self.model, self.url, self.key, self.output, self.price)]
+        if self.fallback is not None:
+            endpoints.append(self.fallback if isinstance(self.fallback, Endpoint) else Endpoint(self.fallback))
+        default_looks = 0 if self.url else 2
+        is_default_temperature = isinstance(self.temperature, _DefaultTemperature)
+        return Mind(
+            endpoints=tuple(endpoints),
+            goal=self.goal,
+            seconds=SECONDS if self.seconds is None else self.seconds,
+            retries=self.retries,
+            looks=default_looks if self.looks is None else self.looks,
+            answer_tokens=ANSWER if self.answer_tokens is None else self.answer_tokens,
+            context_tokens=self.context_tokens,
+            temperature=0.0 if is_default_temperature else self.temperature,
+            tokens=self.tokens,
+            cost=self.cost,
+            record=None if self.record is None else str(self.record),
+            rehearse=None if self.rehearse is None else str(self.rehearse),
+            reads=node_names(self.reads),
+            plans=self.plans,
+            watches=node_names(self.watches or ()),
+            most_tokens=self.answer_tokens or LONG_ANSWER,
+            has_own_temperature=not is_default_temperature,
+            instructions=self.instructions.strip(),
+            settings=checked_settings(self.id, self.settings),
+        )
+
+    def _set_up_running(self, mind: Mind) -> None:
         self.tools = checked_tools(self.id, self.tools or ())
         if type(self.calls) is not int or self.calls < 1:
             raise SchemaError(f"{self.id}: calls must be a whole number, 1 or more, not {self.calls!r}")
         if self.runs and self.run is None:
             is_worker = bool(self.does or self.tools)
-            self.run = Works(self.mind, self.id, self.does, self.tools, self.calls) if is_worker else Runs(self.mind)
+            self.run = Works(mind, self.id, self.does, self.tools, self.calls) if is_worker else Runs(mind)
         elif self.tools and not isinstance(self.run, Works):
             other = "runs=False" if self.run is None else "run"
             raise SchemaError(f"{self.id}: with {other}, its model runs no node, and calls no tool; leave out one")
 
-    def _set_up_proposing(self) -> None:
+    def _set_up_proposing(self, patient_mind: Mind) -> None:
         mind, edits = self.mind, self.may == "edit"
         if mind.watches and self.on_event is not None:
             raise SchemaError(f"{self.id}: watches and on_event both say when it proposes; leave out one of them")
         if self.reply is None and self.public_key is None and (self.on_event is None or self.plans):
-            self.reply = Replies(mind, edits)
+            self.reply = Replies(patient_mind if self.plans else mind, edits)
         if (self.proposes or mind.watches) and self.on_event is None:
             kinds = frozenset([self.proposes] if isinstance(self.proposes, str) else self.proposes or ())
             _warn_of_unknown_events(self.id, kinds)
@@ -224,7 +272,7 @@ class LLMAgent(Agent):
         proposes = self.proposes or self.plans or self.watches
         if len(problems) == len(self.mind.endpoints) and (self.votes or proposes or not self.runs):
             raise problems[0]
-        for problem in problems:
+        for problem in (*problems, *_unused_options(self.mind)):
             warnings.warn(f"{self.id}: {problem}", stacklevel=4)
 
     def check_graph(self, dag: Dag) -> None:
@@ -281,6 +329,16 @@ def _warn_of_unknown_events(agent: str, patterns: Iterable[str]) -> None:
         if "change" in kind.lower():
             text += ". Requests for changes reach the agent without any event"
         warnings.warn(text, stacklevel=5)
+
+
+def _unused_options(mind: Mind) -> Iterator[str]:
+    """Yield a sentence for each key and setting that no request will have."""
+    yield from unknown_settings(mind.settings or {})
+    for endpoint in mind.endpoints:
+        if endpoint.key is not None and endpoint.url is None and _problem_with(endpoint) is None:
+            from hexdag_lab.agents.model_requests import why_key_is_unused  # takes seconds to import
+
+            yield from filter(None, [why_key_is_unused(endpoint)])
 
 
 def _problem_with(endpoint: Endpoint) -> HexdagError | None:

@@ -114,7 +114,7 @@ CASES = [
     (Misbehaviour(status=500), "server error", "has an internal error (HTTP 500)", 3),
     (Misbehaviour(status=404), "refused", "refuses the request (HTTP 404)", 1),
     (Misbehaviour(seconds=30), "slow", "did not respond within 1 s", 1),
-    (Misbehaviour(drop=True), "down", "is unreachable", 1),
+    (Misbehaviour(drop=True), "down", "is unreachable", 3),
     (Misbehaviour(body=b"<html>"), None, "", 1),
     (
         Misbehaviour(finish="length", text='{"reason": "it i'),

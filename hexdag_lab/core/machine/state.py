@@ -493,6 +493,7 @@ class RunState(NamedTuple):
             budget=None if most is None else most - self.paid_of_budget,
             models=self.ledger.models,
             has_own_units=declares_cost(self.dag),
+            was_cut_off=usage.was_cut_off,
         )
 
     def used(self, at: float) -> Budget:

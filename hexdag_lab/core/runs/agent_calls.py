@@ -48,6 +48,7 @@ class Call:
     is_estimate  the cost is an upper bound, because an answer was lost
     item      in a map, the position or key of its item;  reservation  its id in the run's ledger
     text      its last request, with the response
+    was_cut_off  one of its answers was cut off, so that the agent has asked for more room
     """
 
     purpose: str
@@ -66,6 +67,7 @@ class Call:
     item: Any = None
     reservation: str = field(default="", repr=False, compare=False)
     text: CallText | None = field(default=None, repr=False, compare=False)
+    was_cut_off: bool = field(default=False, repr=False, kw_only=True)
 
     def __str__(self) -> str:
         """ "vote p1: answered by gpt-5, 310 + 24 tokens, 1.2 s, cost 0.0004, prompt 3fa4…"."""
@@ -142,6 +144,7 @@ class Usage:
     recent: tuple[Call, ...] = ()
     rehearsed: Fraction = Fraction(0)  # the price of rehearsed calls, so that a rehearsal ends at the same limit
     is_estimate: bool = field(default=False, repr=False)  # whether `cost` is an upper bound
+    was_cut_off: bool = field(default=False, repr=False, compare=False)  # its later calls then begin with more room
 
     @property
     def last(self) -> Call | None:
@@ -157,7 +160,10 @@ class Usage:
         seconds = self.seconds + call.seconds
         cost = self.cost + call.cost
         is_estimate = self.is_estimate or call.is_estimate
-        return Usage(self.calls + 1, answered, tokens, seconds, cost, recent, rehearsed, is_estimate)
+        # Each request of a task is a call of its own, which ends where it is cut off.
+        is_cut_task = call.purpose == "run" and call.outcome is CallOutcome.TRUNCATED
+        was_cut_off = self.was_cut_off or call.was_cut_off or is_cut_task
+        return Usage(self.calls + 1, answered, tokens, seconds, cost, recent, rehearsed, is_estimate, was_cut_off)
 
     def __str__(self) -> str:
         """ "3 calls, 1 without an answer, 1240 + 96 tokens, 2.1 s, 0.00"."""

@@ -207,6 +207,7 @@ class Spending(NamedTuple):
         budget: The cost that the run's budget has left; None if there is no limit.
         models: The run's prices and settings.
         has_own_units: Whether the run's costs may be in other units than dollars.
+        was_cut_off: Whether one of its answers for a task or a plan was cut off.
     """
 
     run: str = ""
@@ -218,6 +219,7 @@ class Spending(NamedTuple):
     budget: Fraction | None = None
     models: Models = DEFAULT_MODELS
     has_own_units: bool = False
+    was_cut_off: bool = False
 
     def why_over(self, limits: AgentLimits, tokens: int, cost: Fraction | None) -> str:
         """Return why a further call does not fit; empty if it does. Its `cost` is None if the price is unknown."""

@@ -155,6 +155,9 @@ class AgentLimits:
     cost: Fraction | None = None
 
 
+Leeway = Literal["", "less", "more"]
+
+
 @record
 class CallIntent:
     """A call that is about to be sent.
@@ -174,6 +177,8 @@ class CallIntent:
         place: The pass that makes it; None outside of one. `step` is its key there.
         old_step: Its key under releases 0.6 and 0.7, which knew the item of a dict by its value.
         payer: The `LLMAgent` for whose `limits` and totals it counts, if it is a step of that agent's node.
+        leeway: Whether that agent would rather ask for "less" room for the answer than wait for money, or for "more"
+            if one of its answers in this run has been cut off.
     """
 
     id: str
@@ -194,6 +199,7 @@ class CallIntent:
     step: str = ""
     old_step: str = ""
     payer: str = field(default="", kw_only=True)
+    leeway: Leeway = field(default="", kw_only=True)
 
 
 @record
@@ -335,14 +341,14 @@ class CallReport:
     repeats: tuple[Repeats, ...] = ()
 
 
-GrantKind = Literal["send", "replay", "wait", "refuse", "fail", "limit"]
+GrantKind = Literal["send", "replay", "wait", "refuse", "fail", "limit", "grow"]
 
 
 class CallGrant(NamedTuple):
     """The answer to an intent. One that has to "wait" for other calls to give money back is announced again.
 
     After "refuse" its caller waits for money. After "fail" its item fails, because it would cost too much. After
-    "limit" its payer may ask for less.
+    "limit" its payer may ask for less, and after "grow" it asks for more room.
 
     Attributes:
         recorded: The receipt of the answer to replay.

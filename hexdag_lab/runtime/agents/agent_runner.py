@@ -390,7 +390,9 @@ class AgentRunner:
             # A service or a terminal leads, and the process that had the catalog has ended.
             stored = await _once_there(self._door.stored_catalog)
             context = context._replace(catalog=with_reloads(stored, view.state, self._shipping))
-        answer = await _call(own.reply, own.seconds or HOOK_SECONDS, turn, context)
+        # A model's plan may take longer than its vote, for which the agent's `seconds` are.
+        seconds = getattr(own.reply, "turn_seconds", None) or own.seconds or HOOK_SECONDS
+        answer = await _call(own.reply, seconds, turn, context)
         if answer is None or isinstance(answer, str):
             return str(answer or "")
         if not isinstance(answer, Changeset):

@@ -21,7 +21,7 @@ from hexdag_lab.model_calls.recorder import CallEnd, current_recorder
 from hexdag_lab.model_calls.request import ModelRequest
 from hexdag_lab.model_calls.texts import CallTexts, encode_batch
 
-from .attempt_calls import POLL_INTERVAL, AttemptCallHandle, CallScope
+from .attempt_calls import POLL_INTERVAL, AttemptCallHandle, CallScope, NeedsRoom
 
 _log = logging.getLogger(__name__)
 
@@ -52,7 +52,12 @@ class AgentLink(NamedTuple):
         return cls(agent, scope.attempt.reserve_for_agent, scope.attempt.link.store, scope.item, case)
 
     async def reserve(self, intent: CallIntent) -> str:
-        """Wait until a call has its money. Return why it gets none; empty if it has. Raises `HexdagError`."""
+        """Wait until a call has its money. Return why it gets none; empty if it has.
+
+        Raises:
+            HexdagError: If the lab does not answer.
+            NeedsRoom: If the call is to ask for more.
+        """
         if self.case is not None:
             if self.case.refusal:  # a shorter answer might fit, but would fail the case if it were cut off
                 return self.case.refusal
@@ -62,6 +67,8 @@ class AgentLink(NamedTuple):
             if isinstance(answer, Exception):
                 raise answer
             grant = _grant_of(answer)
+            if grant.kind == "grow":
+                raise NeedsRoom
             if grant.kind == "refuse" and self.case is not None:
                 self.case.refusal = grant.why
             if grant.kind != "wait":

@@ -93,6 +93,10 @@ class OverLimit(HexdagError):
     """A call does not fit the limits of the agent that pays for it."""
 
 
+class NeedsRoom(Exception):
+    """A call is to be announced again with more room, because an answer of its agent has been cut off in this run."""
+
+
 class LabLink(NamedTuple):
     """How an attempt reaches its lab.
 
@@ -629,10 +633,10 @@ class AttemptCalls:
             handle.decision.set_result(None)
         elif grant.kind == "wait":
             self._waiting.append(handle)
-        elif grant.kind == "limit":
+        elif grant.kind in ("limit", "grow"):
             handle.close()
             handle.scope.free_count(*handle.place)
-            handle.decision.set_exception(OverLimit(grant.why))
+            handle.decision.set_exception(NeedsRoom() if grant.kind == "grow" else OverLimit(grant.why))
         elif grant.recorded is not None:
             self._replay(handle, grant.recorded, grant.arrival)
         else:

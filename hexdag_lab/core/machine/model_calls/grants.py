@@ -199,10 +199,7 @@ def grant_all(step: Step, report: CallReport, source: CallSource, limit: CallLim
         if known is not None and _is_repeat(known, reservation):
             grants.append(_grant_for(state, known))
             continue
-        if intent.agent and (stop := _stop_for_agent(state, intent)) is not None:
-            grants.append(stop)
-            continue
-        if intent.payer and not reservation.replays and (stop := _stop_for_payer(state, intent)) is not None:
+        if (stop := _stop_for_caller(state, intent, reservation)) is not None:
             grants.append(stop)
             continue
         if is_limited and (stop := stop_for_item(state, intent, reservation, step.at)) is not None:
@@ -221,7 +218,14 @@ def grant_all(step: Step, report: CallReport, source: CallSource, limit: CallLim
     routes = _new_routes(state, report.routes)
     if reservations or routes:
         step.emit(ev.CallsReserved, reservations=tuple(reservations), routes=routes)
-    return grants
+    return list(map(_with_leeway, report.intents, grants))
+
+
+def _with_leeway(intent: CallIntent, grant: CallGrant) -> CallGrant:
+    """An agent that would take a shorter answer must neither pause the run for money, nor fail its item."""
+    if intent.leeway == "less" and grant.kind in ("refuse", "fail"):
+        return CallGrant("limit", why=grant.why)
+    return grant
 
 
 def _grant_for_booked(state: RunState, intent: CallIntent) -> CallGrant | None:
@@ -242,6 +246,17 @@ def _is_repeat(known: CallReservation, new: CallReservation) -> bool:
     if known.source.agent:
         return (known.amount, known.tokens) == (new.amount, new.tokens)
     return known.replays == new.replays
+
+
+def _stop_for_caller(state: RunState, intent: CallIntent, reservation: CallReservation) -> CallGrant | None:
+    """Return the grant for a call that its `LLMAgent` is not to send as it is; None for any other call."""
+    agent = intent.agent or intent.payer
+    if not agent or reservation.replays:
+        return None
+    # A task may have been submitted long before another one was cut off, and on another worker.
+    if intent.leeway == "more" and agent in state.calls and state.calls[agent].was_cut_off:
+        return CallGrant("grow")
+    return _stop_for_agent(state, intent) if intent.agent else _stop_for_payer(state, intent)
 
 
 def _stop_for_agent(state: RunState, intent: CallIntent) -> CallGrant | None:
