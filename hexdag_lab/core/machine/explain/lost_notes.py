@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.base.wording import listed
-from hexdag_lab.core.machine.proposals.apply_proposal import why_and_check
+from hexdag_lab.core.machine.proposals import apply_proposal
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.core.votes.ballot import OBJECTIONS
@@ -57,7 +57,7 @@ def _describe(state: RunState, proposal: Proposal, node: str) -> str:
     subject = f"the note of {proposal.proposer} for {node}, {excerpt(' '.join(_texts(proposal, node)))},"
     again = f"send it again with run.steer({node!r}, …)"
     objectors = [ballot.voter for ballot in proposal.ballots if ballot.choice in OBJECTIONS]
-    why, check = why_and_check(proposal)
+    why, check = apply_proposal.why_and_check(proposal)
     if proposal.state is ProposalState.EXPIRED:
         outcome = f"has expired ({proposal.id}); if you need it, {again}"
     elif check is not None:
