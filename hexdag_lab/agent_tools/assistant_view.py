@@ -15,6 +15,7 @@ from hexdag_lab.agents.prompt_context import framed
 from hexdag_lab.core.base.data_secrets import masked_data
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.base.persistent.overlay import LayeredMap
+from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.dag.code.display.hidden import HIDDEN, NOTHING_HIDDEN, HiddenCode
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.explain.stage_progress import failed_cases
@@ -171,7 +172,7 @@ class AssistantView:
 
     def goal(self) -> dict[str, Any]:
         """The run's goal and the latest answer of its `done_when`, as far as it has them."""
-        answer: dict[str, Any] = {"goal": self.view.goal} if self.view.goal else {}
+        answer: dict[str, Any] = {"goal": masked_words(self.view.goal)} if self.view.goal else {}
         if (check := self.view.goal_check) is not None:
             reason = self._visible_check(check).reason
             reason = reason and framed(reason, "the check", MAX_GOAL_REASON)

@@ -523,9 +523,10 @@ class LimitedModel(WrapperModel):
 
     async def _send(self, messages: list[ModelMessage], parameters: ModelRequestParameters) -> ModelResponse:
         mind = self._mind
+        node = self._attempt.question.about if self._attempt.question.purpose == "run" else ""
         if mind.rehearse is not None:
             run = self._attempt.question.spending().run
-            return _response(tape_of(mind.rehearse).play(self._recording_key(messages), run))
+            return _response(tape_of(mind.rehearse).play(self._recording_key(messages), run, node=node))
         attempt = self._attempt
         settings = settings_for(mind, self._endpoint, self.wrapped)
         settings |= ModelSettings(max_tokens=attempt.answer_tokens, timeout=attempt.seconds)
@@ -539,7 +540,8 @@ class LimitedModel(WrapperModel):
         response = with_answer_as_call(response, parameters)
         # Whether a rehearsal would be cut off here too depends on which of its tasks has run first.
         if mind.record is not None and not self._is_asked_again(response):
-            tape_of(mind.record).record(self._recording_key(messages), ModelMessagesTypeAdapter.dump_json([response]))
+            answer = ModelMessagesTypeAdapter.dump_json([response])
+            tape_of(mind.record).record(self._recording_key(messages), answer, node=node)
         return response
 
     def _billed(self, response: ModelResponse) -> Fraction | None:

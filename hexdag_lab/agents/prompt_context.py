@@ -16,15 +16,17 @@ from fractions import Fraction
 from itertools import islice
 from typing import Any
 
+from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.wording import counted, first_few, shortened
 from hexdag_lab.core.dag.catalog import Operation, operation_of
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.code.display.hidden import NOTHING_HIDDEN, HiddenCode
 from hexdag_lab.core.dag.code.display.text_diff import TextDiff, source_or_note
 from hexdag_lab.core.dag.code.secrets import masked_code
-from hexdag_lab.core.dag.code.source.text_nodes import is_text, own_params
+from hexdag_lab.core.dag.code.source.text_nodes import is_text
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.dag.shown_tasks import shown_params
 from hexdag_lab.core.dag.structure.entry import existing_nodes
 from hexdag_lab.core.machine.explain.alert import Alert
 from hexdag_lab.core.machine.explain.diffs import proposal_diff
@@ -294,7 +296,7 @@ def _names(names: list[str], most: int = 6) -> str:
 def call_text(spec: NodeSpec) -> str:
     """A node as a call: "fit(C=0.5)". Values other than numbers and single words are marked as untrusted."""
     arguments = [f"{param} from {source}" for param, source in spec.inputs.items()]
-    arguments += [f"{key}={_value(value)}" for key, value in own_params(spec).items()]
+    arguments += [f"{key}={_value(value)}" for key, value in shown_params(spec).items()]
     params = ", ".join(arguments)
     call = f"{spec.code.name.rpartition('.')[2]}({params})"
     return call if spec.each is None else f"{call} for each item of {spec.each}"
@@ -388,7 +390,7 @@ def proposal_text(
         lines.append(
             "Checks: " + "; ".join(f"{'holds' if c.ok else 'FAILS'}: {c.message or c.rule}" for c in proposal.checks)
         )
-    words = proposal.reason or "nothing"
+    words = masked_words(proposal.reason) or "nothing"
     lines.append(f"What the proposer says for it: {framed(words, proposal.proposer, len(words) if whole else WORDS)}")
     *facts, reason = lines if whole else _cut(lines, tokens)
     if evidence:

@@ -3,7 +3,7 @@
 There is one line of JSON for each answer, with the question and the bytes of the answer. A rehearsal never calls a
 model. If a question is not on the tape, the error shows the most similar one. A question is identified by its subject
 (the change, the event, the goal, later messages), not by the progress of the run. Measured seconds are ignored, because
-they differ in each run.
+they differ in each run. Keys are masked in the questions, and stay in the answers.
 """
 
 from __future__ import annotations
@@ -11,12 +11,17 @@ from __future__ import annotations
 import json
 import re
 import threading
+import warnings
 from difflib import SequenceMatcher
 from hashlib import sha256
+from html import escape
 from pathlib import Path
+from typing import NamedTuple
 
 from hexdag_lab.core.base.errors import HexdagError, SchemaError
+from hexdag_lab.core.base.secrets import HIDDEN, masked_words
 from hexdag_lab.support.text_files import read_text
+from hexdag_lab.worker.surroundings.notices import warn_user
 
 _SECONDS = re.compile(r"-?\d+(?:\.\d+)? s\b")
 REVISION = "a revision is asked for"  #: stands for the event in the question that follows a request for changes
@@ -39,39 +44,54 @@ class NotRecorded(HexdagError):
     """A rehearsal has no answer to a question. The message shows the most similar question and the difference."""
 
 
+class _Row(NamedTuple):
+    question: str  #: up to release 0.10, with its keys
+    answer: bytes
+    node: str  #: empty for a vote or a proposal, and up to release 0.10
+
+
 class Tape:
     """The recorded answers in a file, which is created with the first one."""
 
     def __init__(self, path: Path | str) -> None:
         self.path = Path(path)
         self._lock = threading.Lock()
-        self._played: dict[tuple[str, str], int] = {}
+        self._played: dict[tuple[str, str, str], int] = {}
 
-    def record(self, question: str, answer: bytes) -> None:
-        """Add an answer."""
-        row = {"question": question, "answer": answer.decode(), "sha256": sha256(answer).hexdigest()}
+    def record(self, question: str, answer: bytes, *, node: str = "") -> None:
+        """Add an answer. `node` is the one that has asked, if any."""
+        row = {"question": _masked(question), "answer": answer.decode(), "sha256": sha256(answer).hexdigest()}
+        if node:
+            row["node"] = node
         line = json.dumps(row, ensure_ascii=False) + "\n"
         with self._lock, self.path.open("a", encoding="utf-8") as file:
             file.write(line)
+        if _has_key(answer):  # it stays, because a rehearsal has to call its tools with the same arguments
+            text = f"an answer in {self.path} contains a key; do not share or commit that file"
+            if node:
+                warn_user(text)
+            else:
+                warnings.warn(text, stacklevel=2)
 
-    def play(self, question: str, take: str = "") -> bytes:
+    def play(self, question: str, take: str = "", *, node: str = "") -> bytes:
         """The recorded answer to a question. If the question repeats, the next answer to it, and finally the last one
         again. This is counted separately for each `take`, such as a run.
 
         Raises `NotRecorded`, and `SchemaError` if the tape is damaged or missing."""
         rows = self._rows()
-        for key in (same, _in_any_release, _in_any_order):
-            asked = key(question)
-            if found := [answer for recorded, answer in rows if key(recorded) == asked]:
-                break
-        else:
-            raise NotRecorded(self._nearest(question, [recorded for recorded, _ in rows]))
+        asked, found = _rows_for(question, rows)
+        if not found:
+            raise NotRecorded(self._nearest(_masked(question), [_masked(row.question) for row in rows]))
+        # Two nodes may ask the same, and either may be first.
+        own_rows = [row for row in found if row.node == node]
+        counter = (take, asked, node if own_rows else "")
         with self._lock:
-            turn = self._played.get((take, asked), 0)
-            self._played[take, asked] = turn + 1
-        return found[min(turn, len(found) - 1)]
+            turn = self._played.get(counter, 0)
+            self._played[counter] = turn + 1
+        found = own_rows or found
+        return found[min(turn, len(found) - 1)].answer
 
-    def _rows(self) -> list[tuple[str, bytes]]:
+    def _rows(self) -> list[_Row]:
         try:
             lines = re.split(r"\r\n?|\n", read_text(self.path))  # `splitlines` also splits inside an answer, at U+2028
         except OSError as error:
@@ -90,7 +110,7 @@ class Tape:
                 raise SchemaError(f"{self.path}, line {number}: not a recording: {error!r}; record it again") from error
             if sha256(answer).hexdigest() != row.get("sha256"):
                 raise SchemaError(f"{self.path}, line {number}: the answer does not match its hash; record it again")
-            rows.append((question, answer))
+            rows.append(_Row(question, answer, row.get("node", "")))
         return rows
 
     def _nearest(self, question: str, recorded: list[str]) -> str:
@@ -105,6 +125,46 @@ class Tape:
         ours, theirs = _difference(same(question), same(best))
         alike = f"the most similar one is {likeness[best].ratio():.0%} equal"
         return f"{text}; {alike}. Asked: {ours!r}. Recorded: {theirs!r}. Record it again"
+
+
+def _rows_for(question: str, rows: list[_Row]) -> tuple[str, list[_Row]]:
+    """Return the strictest form of a question that some rows have, and these rows."""
+    # The pass without masks tells apart old questions that differ only in a key, and is quicker.
+    for mask in (str, _masked):
+        for key in (same, _in_any_release, _in_any_order):
+            asked = key(mask(question))
+            if found := [row for row in rows if key(mask(row.question)) == asked]:
+                return asked, found
+    asked = same(_masked(question))
+    return asked, [row for row in rows if _differs_only_in_cuts(asked, same(_masked(row.question)))]
+
+
+def _masked(question: str) -> str:
+    """A question without keys. A prompt's frames escape the masks that it has already."""
+    return masked_words(question.replace(escape(HIDDEN), HIDDEN))
+
+
+def _differs_only_in_cuts(question: str, recorded: str) -> bool:
+    """Whether an old vote is on the same tasks. It quotes their beginnings, which now end elsewhere after a mask."""
+    lines, recorded_lines = question.split("\n"), recorded.split("\n")
+    if len(lines) != len(recorded_lines):
+        return False
+    for line, recorded_line in zip(lines, recorded_lines, strict=True):
+        before_mask, mask, _ = line.partition(HIDDEN)
+        is_cut_elsewhere = bool(mask) and "…" in recorded_line and recorded_line.startswith(before_mask)
+        if line != recorded_line and not is_cut_elsewhere:
+            return False
+    return True
+
+
+def _has_key(answer: bytes) -> bool:
+    """Whether a model has written a key. The provider's ids and signatures around its words only look like one."""
+    try:
+        parts = [part for message in json.loads(answer) for part in message["parts"]]
+        words = [str(part.get("content") or part.get("args") or "") for part in parts]
+    except (ValueError, LookupError, TypeError, AttributeError):  # it is no response of pydantic-ai
+        words = [answer.decode()]
+    return any(masked_words(text) != text for text in words)
 
 
 def same(question: str) -> str:

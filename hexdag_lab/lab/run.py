@@ -20,7 +20,7 @@ from hexdag_lab.core.base import screens
 from hexdag_lab.core.base.encoding import composed
 from hexdag_lab.core.base.errors import DagError, Refused, SchemaError, UnknownNode
 from hexdag_lab.core.base.safe_text import safe
-from hexdag_lab.core.base.secrets import masked_text
+from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.wording import first_few
 from hexdag_lab.core.dag import diff as dag_diff
 from hexdag_lab.core.dag.cells import CELLS, has_regions
@@ -1264,7 +1264,7 @@ class Run:
         queue_refusals.refuse_in_queue(self.state, "steer")
         note_api.wait_for_plan(self.feed, node_name(node))
         change = note_api.with_note(self.dag, self._known(node), text)
-        return self.proposed(by, change, masked_text(text), in_reply_to=in_reply_to)
+        return self.proposed(by, change, masked_words(text), in_reply_to=in_reply_to)
 
     def tell(
         self, agent: Agent | str, text: str, *, by: Agent | str | None = None, via: str = "notebook"
@@ -1633,7 +1633,7 @@ class Run:
         """
         spec = self.dag.nodes.get(node_name(node))
         if spec is not None and (task := task_of(spec)):
-            return masked_text(f"hx.task({task.agent!r}, {task.text!r}, title={task.title!r})\n")
+            return f"hx.task({task.agent!r}, {masked_words(task.text)!r}, title={task.title!r})\n"
         text = source_change.source_of(spec, self._connection.shipping) if spec is not None else ""
         if spec is None or spec.source is None or not text:
             return text

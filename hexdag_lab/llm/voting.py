@@ -29,6 +29,7 @@ from hexdag_lab.agents.prompt_context import (
 from hexdag_lab.agents.review_text import messages_text
 from hexdag_lab.agents.run_inputs import inputs_text
 from hexdag_lab.agents.whole_inputs import WholeInputs
+from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.studies.opening import terms_of
 from hexdag_lab.core.proposals.proposal import Proposal
@@ -87,7 +88,7 @@ class Votes:
         described = proposal_text(proposal, state, whole=True, evidence=_evidence(context.proposal))
         tested = tested_text(context.run, proposal.id, stages_read(self.mind, context.run))
         prompt = [
-            goal_text(self.mind, state.discussion.goal),
+            goal_text(self.mind, masked_words(state.discussion.goal)),
             *inputs_text(described_inputs(context.run), values=self.mind.sees_inputs),
             brief(state, change.touches, half, preview_function(context.run)),
             *surroundings_text(context.run, touched, 1, self.mind, added_operations(state, change)),
@@ -118,7 +119,7 @@ async def _vote_on_call(mind: Mind, context: Context, proposal: Proposal) -> Bal
     if why := why_call_is_unreadable(context.run, proposal):
         return Ballot("abstain", f"a model may not read this call, because {why}")
     parts = {"the call": tool_call_text(call)}
-    prompt = [goal_text(mind, state.discussion.goal)]
+    prompt = [goal_text(mind, masked_words(state.discussion.goal))]
     read = nodes_read(mind, state.dag)
     if stages := case_so_far_text([line for line in earlier_stages(context.run, proposal) if line["name"] in read]):
         parts["the earlier stages"] = stages

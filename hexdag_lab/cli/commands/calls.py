@@ -12,6 +12,7 @@ from typing import Any
 from hexdag_lab.cli.csv_export import add_excel_flag, check_excel_flag, export_csv
 from hexdag_lab.cli.parser import Commands, screen, watched
 from hexdag_lab.core.base.safe_text import quoted, safe_line
+from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.wording import counted, dollars
 from hexdag_lab.core.studies.terms import is_study, parent_of
 from hexdag_lab.lab import Lab
@@ -132,7 +133,7 @@ def _print_call(call: ModelCall) -> None:
     sections.append(("error", call.error or ""))
     for title, text in sections:
         if text:
-            print(f"\n{safe_line(title)}\n{quoted(wrapped(text))}")
+            print(f"\n{safe_line(title)}\n{quoted(wrapped(masked_words(text)))}")
 
 
 def wrapped(text: str) -> str:

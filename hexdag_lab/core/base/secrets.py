@@ -102,6 +102,19 @@ IsSecret = Callable[[str, str], bool]
 """Tells from a name and a value whether that is a secret."""
 
 
+_find_known_secrets: Callable[[], Iterable[str]] = tuple
+
+
+def find_known_secrets_with(find: Callable[[], Iterable[str]]) -> None:
+    """Register the function that returns the secrets among this process's variables, which the core cannot read."""
+    global _find_known_secrets
+    _find_known_secrets = find
+
+
+def known_secrets() -> Iterable[str]:
+    return _find_known_secrets()
+
+
 def may_have_secret(text: str) -> bool:
     """Return False for most texts that have none, and quickly."""
     if _PART_OF_HINT.search(text.lower()) and _HINT.search(text):  # the first is several times faster
@@ -173,6 +186,14 @@ def masked_text(text: str, is_secret: IsSecret = is_named_secret) -> str:
     text = _QUOTED.sub(partial(_mask_quoted, is_secret), text)
     text = _IN_CALL.sub(_mask_named, text)
     return _BARE.sub(partial(_mask_bare, is_secret), text)
+
+
+def masked_words(text: str) -> str:
+    """Return a note, a task or a goal for any reader but the agent at work.
+
+    It also masks the values of this process's variables, so two processes may get different texts."""
+    text = masked_known(text, known_secrets())
+    return masked_text(masked_flags(text)) if may_have_secret(text) else text
 
 
 def masked_fragment(text: str) -> str:

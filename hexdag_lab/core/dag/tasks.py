@@ -11,6 +11,7 @@ from unicodedata import normalize
 
 from hexdag_lab.core.base.errors import NoRetry, SchemaError
 from hexdag_lab.core.base.field_types import brief
+from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.titles import as_title
 
 from .node import NodeSpec
@@ -117,4 +118,6 @@ def task_name(title: str, taken: Container[str] = ()) -> str:
 
 def title_for(title: str | None, text: str) -> str:
     """Return the title of a task in one line; without one, the first words of its text."""
-    return as_title(title) or as_title(" ".join(text.split()[:TITLE_WORDS]))
+    # A node's name comes from its title, and no reader could mask a key there.
+    given = masked_words(title) if isinstance(title, str) else title
+    return as_title(given) or as_title(" ".join(masked_words(text).split()[:TITLE_WORDS]))

@@ -14,6 +14,7 @@ from contextlib import aclosing
 from typing import Any, NamedTuple, overload
 
 from hexdag_lab.core.base.errors import ErrorParts, SchemaError, StoreUnavailable
+from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.serial import loads
 from hexdag_lab.core.base.wording import shortened
 from hexdag_lab.core.machine.events import AnyEvent
@@ -269,7 +270,7 @@ def summary(state: RunState) -> dict[str, Any]:
     if state.discussion.done_when is not None:
         check = state.discussion.goal_check
         answer = check and {"met": check.met, "reason": check.reason, "version": check.version}
-        found |= {"goal": shortened(state.discussion.goal, MAX_GOAL_REASON), "goal_check": answer}
+        found |= {"goal": shortened(masked_words(state.discussion.goal), MAX_GOAL_REASON), "goal_check": answer}
     if state.steps.actors:  # for the warning of a later run
         nodes = sorted(state.steps.actors)[:MAX_ACTORS]
         found["acted"] = {"nodes": nodes, "inputs": inputs_digest(state.inputs), "graph": state.dag.digest.hex()}

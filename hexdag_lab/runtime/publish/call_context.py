@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from hexdag_lab.core.base.errors import AlreadyDecided
 from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.machine.explain.alert import Alert
 from hexdag_lab.core.machine.model_calls.ledger import CallEntry
 from hexdag_lab.core.machine.proposals.tool_voters import latest_request
@@ -122,7 +123,7 @@ def _answer_of(call: ModelCall) -> str:
     if call.why_no_text:
         return ""
     tools = [f"{tool['name']}({shown_text(tool['arguments'])})" for tool in call.tool_calls]
-    return "\n".join(filter(None, [call.answer, *tools]))
+    return masked_words("\n".join(filter(None, [call.answer, *tools])))
 
 
 def model_calls_before(state: RunState, proposal: Proposal) -> list[CallEntry]:

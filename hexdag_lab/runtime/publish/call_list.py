@@ -11,6 +11,7 @@ from typing import Any, NamedTuple, overload
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.base.screens import bundle
+from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.wording import dots_more, shortened, spell_cost
 from hexdag_lab.core.machine.model_calls.ledger import CallEntry
 from hexdag_lab.core.runs.model_calls import (
@@ -99,8 +100,10 @@ class ModelCall:
 
     @cached_property
     def messages(self) -> list[ChatMessage] | None:
-        """The prompt, as a list of {"role", "content"}. None if `why_no_text` has a reason."""
-        return None if self._text.stored is None else self._text.stored.messages()
+        """The prompt, as a list of {"role", "content"}, with keys masked. None if `why_no_text` has a reason."""
+        if self._text.stored is None:
+            return None
+        return [{**message, "content": masked_words(message["content"])} for message in self._text.stored.messages()]
 
     @property
     def answer(self) -> str | None:

@@ -9,6 +9,7 @@ from operator import sub
 from typing import Any, NamedTuple
 
 from hexdag_lab.core.base.safe_text import safe
+from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.wording import counted, dollars, short_cost
 from hexdag_lab.core.machine.budget.limits import counts_dollars
 from hexdag_lab.core.machine.case_tests.results import paid_for_tests
@@ -186,7 +187,7 @@ def call_row(call: ModelCall, excerpt: str = "") -> CallRow:
 def excerpt_of(call: ModelCall) -> str:
     """Return the beginning of what came back. The prompts of one node mostly begin alike."""
     tools = ", ".join(f"{tool['name']}(…)" for tool in call.tool_calls)
-    return wording.clean(call.answer or tools, MAX_EXCERPT)
+    return wording.clean(masked_words(call.answer or tools), MAX_EXCERPT)
 
 
 # -- one call
@@ -201,7 +202,7 @@ def call_text(call: ModelCall) -> CallTextData:
     return {
         "why_none": wording.clean(call.why_no_text, MAX_NOTE),
         "messages": [_message(each["role"], each["content"], room) for each in messages],
-        "answer": _within(call.answer or "", MAX_ANSWER),
+        "answer": _within(masked_words(call.answer or ""), MAX_ANSWER),
         "tools": [_message(each["name"], arguments_of(each), MAX_ANSWER // len(shown_tools)) for each in shown_tools],
         "more_tools": len(tools) - len(shown_tools),
         "error": safe(call.error or ""),
@@ -211,7 +212,8 @@ def call_text(call: ModelCall) -> CallTextData:
 def arguments_of(tool: dict[str, Any]) -> str:
     """Return the arguments of a tool call as text."""
     arguments = tool["arguments"]
-    return arguments if isinstance(arguments, str) else json.dumps(arguments, indent=2, ensure_ascii=False)
+    text = arguments if isinstance(arguments, str) else json.dumps(arguments, indent=2, ensure_ascii=False)
+    return masked_words(text)
 
 
 def _first_and_last(messages: list[ChatMessage]) -> list[ChatMessage]:

@@ -24,6 +24,7 @@ from hexdag_lab.core.dag.code.source.text_nodes import own_params
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.regions import changed_regions, files_of, regions_in
+from hexdag_lab.core.dag.shown_tasks import shown_params
 from hexdag_lab.core.machine.budget.limits import counts_dollars
 from hexdag_lab.core.machine.explain.case_report import changes_queue
 from hexdag_lab.core.machine.explain.checklist import advice_lines, adviser_name, describe_choice
@@ -159,7 +160,7 @@ def changes(changeset: Changeset, dag: Dag, most: int = MOST_CHANGES, *, compare
                 keys = changed_regions(dag.nodes.get(name), spec) or regions_in(spec)
                 lines += [f"{sign} {path}" for path in files_of(spec.params["file"], keys)]
                 continue
-            params = ", ".join(f"{key}={_short(value)}" for key, value in own_params(spec).items()) if spec else ""
+            params = ", ".join(f"{key}={_short(value)}" for key, value in shown_params(spec).items()) if spec else ""
             sources = dict(spec.inputs) if spec else {}
             params = ", ".join(filter(None, [*(f"{key} from {up}" for key, up in sources.items()), params]))
             if compare and spec and name in dag and dag.nodes[name].digest == changeset.nodes[name].old:
@@ -191,7 +192,7 @@ def _differences(old: NodeSpec, new: NodeSpec) -> Iterator[str]:
 
 
 def _value_of(spec: NodeSpec, param: str) -> str:
-    values = {**default_values(spec), **own_params(spec)}
+    values = {**default_values(spec), **shown_params(spec)}
     return _short(masked(param, values[param])) if param in values else "not set"
 
 

@@ -13,7 +13,7 @@ from typing import Any
 
 from hexdag_lab.core.base.wording import listed
 from hexdag_lab.core.dag.cells import CELLS
-from hexdag_lab.core.dag.code.source.text_nodes import own_params
+from hexdag_lab.core.dag.shown_tasks import shown_params
 from hexdag_lab.core.machine.explain.case_report import changes_queue
 from hexdag_lab.core.machine.explain.conversation import rivals, thread, why_only_one
 from hexdag_lab.core.machine.explain.dry_runs import marked
@@ -308,7 +308,7 @@ def added(proposal: Proposal) -> ParameterTable | None:
         for name in names:
             spec = change.nodes[name].new
             try:
-                given.append({} if spec is None else {key: repr(value) for key, value in own_params(spec).items()})
+                given.append({} if spec is None else {key: repr(value) for key, value in shown_params(spec).items()})
             except ValueError:  # an int with too many digits
                 return None
             rows.append({"node": name, "sign": sign, "params": given[-1]})

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from hexdag_lab.core.base.safe_text import safe
-from hexdag_lab.core.base.secrets import masked_text
+from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.wording import shortened
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.dag import Dag
@@ -91,7 +91,7 @@ def _post(state: RunState, key: str, at: float, by: str, did: str, text: str = "
         "is_review": False,
         "did": wording.clean(did, 300),
         "tone": tone,
-        "text": shortened(safe(masked_text(text[: 2 * MAX_TEXT])), MAX_TEXT),
+        "text": shortened(safe(masked_words(text[: 2 * MAX_TEXT])), MAX_TEXT),
         "revision": None,
     }
 

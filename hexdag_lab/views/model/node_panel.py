@@ -8,12 +8,12 @@ from textwrap import dedent
 from typing import Any
 
 from hexdag_lab.core.base.field_types import full_repr
-from hexdag_lab.core.base.secrets import masked_text
+from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.speedups import last_answer_to_all
 from hexdag_lab.core.base.wording import natural
-from hexdag_lab.core.dag.code.source.text_nodes import own_params
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import part_of
+from hexdag_lab.core.dag.shown_tasks import shown_params
 from hexdag_lab.core.dag.structure.entry import unbound_params
 from hexdag_lab.core.dag.tasks import task_of
 from hexdag_lab.core.machine.explain.notes import is_unread, status_of_note
@@ -54,14 +54,14 @@ def node_panel(view: RunView, name: str, found: NodeMetrics, lines: Sequence[Lin
         "ran": rec.code[:12] if rec.code and rec.code != spec.code.digest.hex() else "",
         "result": shown_as_data(view.result_preview(name)),
         "peers": _peers(state, name, found), "failure": failure_of(state, name),
-        "log": run_panel.log(lines, ""), "params": {key: full_repr(value) for key, value in own_params(spec).items()},
+        "log": run_panel.log(lines, ""), "params": {key: full_repr(value) for key, value in shown_params(spec).items()},
         "inputs": [
             {"node": up, "state": state.nodes[up].state.value, "text": _short(view, up)}
             for up in sorted(state.dag.dependencies(name))[:MOST_INPUTS]
         ],
         "below": sorted(state.dag.dependents(name))[:MOST_INPUTS],
         "needed_by": needed_by(state.dag, state.inputs, name),
-        "task": None if task is None else task._asdict(),
+        "task": None if task is None else task._replace(text=masked_words(task.text))._asdict(),
         "map": None if spec.each is None or is_stage(state, name) else _map(spec.each, rec.items),
         "notes": _notes(state, name),
         "takes_notes": state.queue is None and not state.finished and why_no_note(name, rec, spec.agent) is None,
@@ -88,10 +88,10 @@ def _notes(state: RunState, name: str) -> list[dict[str, str]]:
         tone = "ok" if rec.notes.step_of(note) else "dim"
         if is_unread(rec, note):
             tone = "warn"
-        rows.append((str(place), note.by, masked_text(note.text), status_of_note(rec, note), tone))
+        rows.append((str(place), note.by, masked_words(note.text), status_of_note(rec, note), tone))
     for proposal in state.open_proposals():
         if name in proposal.changeset.noted:
-            texts = [masked_text(note.text) for note in proposal.changeset.notes[name].added]
+            texts = [masked_words(note.text) for note in proposal.changeset.notes[name].added]
             rows += [(proposal.id, proposal.by, text, "waits for the vote", "dim") for text in texts]
     return [dict(zip(("key", "by", "text", "status", "tone"), row, strict=True)) for row in rows]
 

@@ -9,6 +9,7 @@ from itertools import islice
 from typing import Any
 
 from hexdag_lab.core.base.field_types import full_repr
+from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.wording import counted, duration, first_few, listed, natural
 from hexdag_lab.core.evidence.digits import margin_of, rounded_pair
 from hexdag_lab.core.evidence.evidence import Evidence
@@ -86,7 +87,7 @@ def header(state: RunState, found: NodeMetrics, viewer: str = "", left: float | 
         "run": state.run, "status": state.status.value, "version": state.version,
         "word": _word(state, viewer), "dry_run": dry_run_note(state),
         "done": done, "nodes": count.total(), "running": count[NodeState.RUNNING], "open": len(state.open),
-        "goal": wording.clean(state.discussion.goal, 1000), "thinking": thinking_agents(state),
+        "goal": wording.clean(masked_words(state.discussion.goal), 1000), "thinking": thinking_agents(state),
         "goal_check": _goal_check(state),
         "troubles": troubles(state), "queue": None if state.queue is None else queue_head(state),
         "chips": chips, "best": best, "lost": lost_line(state),

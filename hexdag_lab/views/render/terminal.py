@@ -23,6 +23,7 @@ from rich.table import Table
 from rich.text import Text
 
 from hexdag_lab.core.base.safe_text import UNSAFE, safe, safe_line
+from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.word_diff import LONG_LINE, marked_lines
 from hexdag_lab.core.base.wording import dots_more, duration
 from hexdag_lab.core.evidence.finding import Reader
@@ -128,7 +129,7 @@ def run(
     below: list[Panel | Text] = [Text(line, "red") for line in troubles(state)[:2]]
     if check := check_line(state):
         below.append(Text.assemble(("Check ", "dim"), check))
-    if goal := wording.clean(state.discussion.goal, 2 * width - len("Goal ")):
+    if goal := wording.clean(masked_words(state.discussion.goal), 2 * width - len("Goal ")):
         below.insert(0, Text.assemble(("Goal ", "dim"), goal))
     if state.queue is not None and (held := describe_held_groups(state)):
         below.append(Text(safe_line(held), "red"))

@@ -11,11 +11,14 @@ from typing import Any, NamedTuple
 from hexdag_lab.core.base.encoding import composed
 from hexdag_lab.core.base.errors import DagError, HexdagError, Refused
 from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.secrets import HIDDEN
 from hexdag_lab.core.base.wording import first_lines
 from hexdag_lab.core.dag.changeset import Changeset
-from hexdag_lab.core.dag.code.source.text_nodes import own_params
 from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.dag.shown_tasks import shown_params
 from hexdag_lab.core.dag.subgraphs import remaining
+from hexdag_lab.core.dag.tasks import is_task
 from hexdag_lab.core.machine.queues.groups import listening_on_older_versions
 from hexdag_lab.core.proposals.corrections import typed_value
 from hexdag_lab.core.proposals.proposal import run_of
@@ -426,7 +429,8 @@ def _change(user: UserSession, run: Run, m: messages.DoChange) -> str:
     """Give a node the edited parameters, so that it runs again with them."""
     node, given = str(m["node"]), {str(key): str(text) for key, text in m["params"].items()}
     spec = run.view.dag.nodes[node]
-    new = {key: literal(text, f"{node}: {key}") for key, text in given.items() if text != repr(spec.params.get(key))}
+    shown = {**spec.params, **shown_params(spec)}
+    new = {key: _edited_value(spec, key, text) for key, text in given.items() if text != repr(shown.get(key))}
     if not new:
         raise DagError("nothing has changed; edit a parameter first")
     return user.act("change a node", lambda by: run.set_params(node, new, by=by, reason=str(m.get("reason", ""))))
@@ -581,9 +585,16 @@ def parts(change: Changeset) -> list[NodeEdit]:
     return [NodeEdit(name, f"{sign} {name}", _params(change, name)) for sign, names in signs.items() for name in names]
 
 
+def _edited_value(spec: NodeSpec, param: str, text: str) -> Any:
+    """Return the value that a person has typed. A task's agent must not get a mask in place of its key."""
+    if is_task(spec) and HIDDEN in text and shown_params(spec).get(param) != spec.params.get(param):
+        raise DagError(f"{spec.name}: {param} has {HIDDEN} in place of a key; type the key there, or remove the mask")
+    return literal(text, f"{spec.name}: {param}")
+
+
 def _params(change: Changeset, name: str) -> dict[str, str]:
     spec = change.nodes[name].new
-    return {key: repr(value) for key, value in own_params(spec).items()} if spec is not None else {}
+    return {key: repr(value) for key, value in shown_params(spec).items()} if spec is not None else {}
 
 
 def edited(change: Changeset, dag: Dag, kept: Collection[str], values: Mapping[tuple[str, str], str]) -> Changeset:
@@ -599,9 +610,10 @@ def edited(change: Changeset, dag: Dag, kept: Collection[str], values: Mapping[t
     for (name, key), text in values.items():
         if name in kept and name in target:
             spec = target.nodes[name]
-            if text == repr(spec.params[key]):  # unchanged; the repr of some values is no literal
+            shown = shown_params(spec).get(key, spec.params[key])
+            if text == repr(shown):  # unchanged; the repr of some values is no literal
                 continue
-            value = literal(text, f"{name}: {key}")
+            value = _edited_value(spec, key, text)
             if spec.params[key] != value or type(spec.params[key]) is not type(value):
                 target = target.replace_node(name, spec.but(params={**spec.params, key: value}))
     made = Changeset.between(dag, target)

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.evidence.finding import MARKS
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.studies.opening import terms_of
@@ -39,7 +40,7 @@ def reason_of(state: RunState, proposal: Proposal) -> str:
     """Return a proposal's reason. A file's study without a goal has only a stock phrase, which says nothing new."""
     evidence = proposal.evidence
     if evidence is None or evidence.style.shows_default_reason or terms_of(state, evidence.study).goal:
-        return proposal.reason
+        return masked_words(proposal.reason)  # a planner may repeat the goal
     return ""
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from hexdag_lab.core.base.safe_text import safe_line
-from hexdag_lab.core.base.secrets import masked_text
+from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.wording import listed, shortened
 from hexdag_lab.core.dag.notes import NodeNote, how_to_look
 from hexdag_lab.core.machine import events as ev
@@ -43,7 +43,7 @@ def describe_note(rec: NodeRecord, note: NodeNote) -> str:
 
 def excerpt(text: str) -> str:
     """Return the beginning of a note in quotes, without secrets."""
-    return f'"{shortened(masked_text(text), MAX_QUOTED)}"'
+    return f'"{shortened(masked_words(text), MAX_QUOTED)}"'
 
 
 def unread_notes(state: RunState) -> list[str]:
@@ -94,7 +94,7 @@ def note_alert(state: RunState, proposal: Proposal) -> alert_text.Alert | None:
         or not all(n in state.dag for n in change.noted)
     ):
         return None
-    texts = [masked_text(note.text) for of_node in change.notes.values() for note in of_node.added]
+    texts = [masked_words(note.text) for of_node in change.notes.values() for note in of_node.added]
     details = [safe_line(f"The note says: {text}") for text in texts if text != proposal.reason]
     names = listed(change.noted)
     again = {*proposal.effect.restart, *proposal.effect.rerun}

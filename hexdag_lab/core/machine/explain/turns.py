@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from hexdag_lab.core.base.safe_text import safe_line
-from hexdag_lab.core.base.secrets import masked_text
+from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.wording import first_few, shortened
 from hexdag_lab.core.machine.discussion.events import TurnBegan, TurnEnded
 from hexdag_lab.core.machine.discussion.turns import why_settled
@@ -136,4 +136,4 @@ def turn_outcome(state: RunState, turn: AgentTurn) -> str:
 
 
 def _quoted(text: str) -> str:
-    return safe_line(shortened(" ".join(masked_text(text).split()), MAX_QUOTED))
+    return safe_line(shortened(" ".join(masked_words(text).split()), MAX_QUOTED))

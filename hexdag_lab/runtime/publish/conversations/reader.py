@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Callable
 from dataclasses import replace
-from functools import partial
+from functools import cache, partial
 from typing import Any
 
 from hexdag_lab.core.base.errors import HexdagError, SchemaError
+from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.machine.explain import dry_runs
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.run import NodeRecord, NodeState
@@ -25,7 +27,7 @@ from hexdag_lab.runtime.publish.trial_reader import TrialReader
 from hexdag_lab.serialization.shown_fields import read_fields
 
 from .call_content import CallContent, ContentReader
-from .conversation import RecordedConversation
+from .conversation import ConversationTurn, RecordedConversation
 from .rewinds import edited_step
 from .transcript import Transcript
 
@@ -49,6 +51,7 @@ class ConversationReader:
         self._items = ItemReader()
         self._calls: dict[ModelCall, tuple[ModelCall, CallContent]] = {}
         self._contents = ContentReader()
+        self._mask = cache(masked_words)  # a screen reads all turns again after each new one
         self._transcript = Transcript()
         self._read_steps: list[tuple[object, ...]] = []
         self.steps: list[RecordedStep] = []
@@ -100,7 +103,7 @@ class ConversationReader:
             error = (case.error or "") if case.stage == node else ""
         return RecordedConversation(
             title=dry_runs.marked(title, self.state.dry_run),
-            turns=turns,
+            turns=[_without_keys(turn, self._mask) for turn in turns],
             totals=self._transcript.totals,
             notes=self._notes(),
             result=result,
@@ -195,6 +198,13 @@ class ConversationReader:
         if key is None and rec.state is NodeState.SUCCEEDED:
             return preview_in(view, self._node, rec).text, ""
         return "", str(rec.failure or "") if rec.state is NodeState.FAILED else ""
+
+
+def _without_keys(turn: ConversationTurn, mask: Callable[[str], str]) -> ConversationTurn:
+    """A prompt has the real keys of its task, notes and goal, and a model may repeat them."""
+    texts = {name: getattr(turn, name) for name in ("text", "thinking", "told", "result", "error")}
+    masks: dict[str, Any] = {name: mask(text) for name, text in texts.items() if text and mask(text) != text}
+    return replace(turn, **masks) if masks else turn
 
 
 def _batches_of(view: RunView) -> ReadBatch:

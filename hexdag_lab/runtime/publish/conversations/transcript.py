@@ -11,10 +11,12 @@ from dataclasses import dataclass, field
 from functools import cache
 from typing import Any
 
+from hexdag_lab.core.base.data_secrets import masked_data
 from hexdag_lab.core.base.wording import counted
 from hexdag_lab.core.runs.model_calls import NO_CALLS, CallReceipt
 from hexdag_lab.model_calls.formats.format import PromptPart
 from hexdag_lab.runtime.publish.step_list import RecordedStep
+from hexdag_lab.support.environment_secrets import environment_secrets
 
 from .call_content import CallContent, parsed
 from .conversation import ConversationTurn, TurnRole
@@ -187,7 +189,7 @@ class Transcript:
 
     def _add_tool_call(self, part: PromptPart, depth: int) -> int:
         number = self._add(
-            ConversationTurn(role="tool", name=part.name, arguments=_arguments_in(part.text), depth=depth), part
+            ConversationTurn(role="tool", name=part.name, arguments=_shown_arguments(part.text), depth=depth), part
         )
         self._not_told[number] = part.id
         return number
@@ -317,6 +319,12 @@ def _split_thinking(text: str) -> tuple[str, str]:
         thoughts.append(found[2].strip())
         end = found.end()
     return "\n\n".join(thoughts), text[end:]
+
+
+def _shown_arguments(text: str) -> dict[str, Any]:
+    """The arguments of a model's call, masked like those of a recorded step."""
+    arguments: dict[str, Any] = masked_data("", _arguments_in(text), environment_secrets())
+    return arguments
 
 
 def _arguments_in(text: str) -> dict[str, Any]:

@@ -30,6 +30,7 @@ from hexdag_lab.core.dag.code.source.literals import Literals, bracketed, node_c
 from hexdag_lab.core.dag.code.source.text_nodes import own_data
 from hexdag_lab.core.dag.code.syntax import bindings, body_of, compiled, packages_in, parsed
 from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.shown_tasks import shown_params
 from hexdag_lab.core.dag.structure.entry import Entry
 from hexdag_lab.core.dag.tasks import TEXT, TITLE, VERSION, is_task, task_name
 from hexdag_lab.core.dag.wiring import wire
@@ -298,9 +299,10 @@ class _Project:
     def _masked_params(self, entry: Entry) -> dict[str, Any]:
         """Return a node's parameters with their secrets masked, and list each secret in `self.lacks`."""
         params = {}
+        task_words = shown_params(entry.spec) if is_task(entry.spec) else {}
         for name, value in own_data(entry.spec).items():
-            params[name] = masked(name, value)
-            if params[name] is not value:
+            params[name] = masked(name, task_words.get(name, value))
+            if params[name] is not value and params[name] != value:
                 self.lacks.append(f"the parameter {name} of {entry.spec.name}: a secret")
         return params
 

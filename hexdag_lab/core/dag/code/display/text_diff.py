@@ -17,6 +17,7 @@ from functools import cached_property, lru_cache
 from typing import Any, NamedTuple
 
 from hexdag_lab.core.base.safe_text import python_lines, visible
+from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.wording import natural
 from hexdag_lab.core.dag.cells import Prompts
 from hexdag_lab.core.dag.changeset import Changeset
@@ -34,6 +35,7 @@ from hexdag_lab.core.dag.forms import form_of
 from hexdag_lab.core.dag.node import REPLACED, NodeSpec
 from hexdag_lab.core.dag.notes import NoteChange
 from hexdag_lab.core.dag.options import FOR_EACH_ITEM
+from hexdag_lab.core.dag.shown_tasks import masked_for_review
 from hexdag_lab.core.dag.structure.entry import Entry
 from hexdag_lab.core.dag.tasks import TEXT, is_task
 from hexdag_lab.core.dag.wiring import MANY, Wire
@@ -210,7 +212,7 @@ class Differ:
         if entry is None:
             return None
         params = own_data(entry.spec)
-        return DiffSide(entry, self._visible_source(entry.spec), params | self._masked_secrets(params))
+        return DiffSide(entry, self._visible_source(entry.spec), params | self._masked_secrets(entry.spec))
 
     def _add_text_diffs(self, texts: Mapping[str, tuple[str, str]]) -> None:
         """Add a diff for each pair of an old and a new text, such as those of a cell.
@@ -357,7 +359,7 @@ class Differ:
         spec, writer = entry.spec, Literals()
         defaults, others = defaults_in(spec.code.defaults), own_data(other.spec) if other else {}
         params = {name: defaults[name] for name in others if name in defaults} if with_wires else {}
-        params |= own_data(spec) | self._masked_secrets(own_data(spec))
+        params |= own_data(spec) | self._masked_secrets(spec)
         lines = [] if source.call == spec.name else [f"{spec.name} = {source.call}"]
         lines += [f"{spec.name}.{name} = {writer.write(value)}" for name, value in params.items()]
         for option in node_options(spec, dict(source.options), writer):
@@ -383,17 +385,21 @@ class Differ:
         return lines if is_named_by_step else [f"{name} = {source.call}", *lines]
 
     def _changed_secrets(self, old: NodeSpec, new: NodeSpec) -> list[str]:
-        names = (
-            name for name in self._masked_secrets(own_data(new)) if old.data.get(name, new.data[name]) != new.data[name]
-        )
+        secrets = self._masked_secrets(new)
+        names = [name for name in secrets if old.data.get(name, new.data[name]) != new.data[name]]
+        if is_task(new):  # a change of its other words is in the diff
+            names = [name for name in names if self._masked_secrets(old).get(name) == secrets[name]]
         return [f"# The secret in {name} has changed." for name in names]
 
-    def _masked_secrets(self, params: Mapping[str, Any]) -> dict[str, Any]:
-        """Return the parameters that hold a secret of the owner's, with their values masked."""
+    def _masked_secrets(self, spec: NodeSpec) -> dict[str, Any]:
+        """Return the parameters that hold a secret of the owner's, or a key in a task, with their values masked."""
         secrets = {}
-        for name, value in params.items():
-            safe = masked(name, value)
-            if safe is not value and self._is_owners(name, value):
+        for name, value in own_data(spec).items():
+            if is_task(spec) and isinstance(value, str):
+                words = masked_words(value) if self._is_owners(name, value) else masked_for_review(value)
+                if words != value:
+                    secrets[name] = words
+            elif (safe := masked(name, value)) is not value and self._is_owners(name, value):
                 secrets[name] = safe
         return secrets
 

@@ -12,7 +12,7 @@ from functools import lru_cache
 from typing import Any, Literal, NamedTuple
 
 from hexdag_lab.core.base.safe_text import clean, python_lines, visible
-from hexdag_lab.core.base.secrets import masked_text
+from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.wording import natural
 from hexdag_lab.core.dag.code.identity.function_code import defaults_in
 from hexdag_lab.core.dag.code.source.definitions import NodeSource
@@ -156,8 +156,8 @@ def with_notes(steps: Iterable[WordedStep], notes: Mapping[str, NoteChange]) -> 
     """Return steps with the notes that a change adds or takes back. A node that only gets a note becomes a step."""
     by_name = {step.name: step for step in steps}
     for name, change in sorted(notes.items()):
-        added = (StepSetting("text", "note", _whole(masked_text(note.text))) for note in change.added)
-        dropped = (StepSetting("text", "note", "", _whole(masked_text(note.text))) for note in change.dropped)
+        added = (StepSetting("text", "note", _whole(masked_words(note.text))) for note in change.added)
+        dropped = (StepSetting("text", "note", "", _whole(masked_words(note.text))) for note in change.dropped)
         step = by_name.get(name, WordedStep("~", name, "", "", (), has_code=False))
         by_name[name] = step._replace(settings=(*step.settings, *dropped, *added))
     return list(by_name.values())
