@@ -73,7 +73,8 @@ class Votes:
     @property
     def votes_by(self) -> str:
         """What it has to keep in order to keep its earned trust."""
-        return repr(([endpoint.model for endpoint in self.mind.endpoints], self.mind.goal, self.mind.reads))
+        basis = repr(([endpoint.model for endpoint in self.mind.endpoints], self.mind.goal, self.mind.reads))
+        return basis + self.mind.instructions
 
     async def __call__(self, context: Context) -> Ballot:
         assert context.proposal is not None

@@ -31,6 +31,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.goal_check import MAX_GOAL_REASON
 from hexdag_lab.core.proposals.turn import AgentTurn
 from hexdag_lab.core.votes.agent import event_patterns
+from hexdag_lab.llm.asking import GRACE
 from hexdag_lab.llm.reading import (
     RESULT_EVENTS,
     matching_names,
@@ -125,6 +126,11 @@ class Replies:
 
     mind: Mind
     edits: bool = True
+
+    @property
+    def turn_seconds(self) -> float:
+        """How long the lab waits for one turn."""
+        return self.mind.total_seconds + GRACE
 
     async def __call__(self, turn: AgentTurn, context: Context) -> Changeset | None:
         state = context.run.state

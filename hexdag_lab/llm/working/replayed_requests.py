@@ -80,6 +80,7 @@ class ReplayedModel(LimitedModel):
         endpoint, mind = self._endpoint, self._mind
         limits = AgentLimits(mind.tokens, mind.cost)
         figures = CallIntent("", endpoint.name, endpoint.host, cost, tokens=tokens, limits=limits, payer=self._agent)
+        figures = replace(figures, leeway=self._attempt.leeway)
         # An answer of the fallback is found again when the first model is back.
         step = AgentCallHandle(self._scope, self._request_for(endpoint.name), figures, mind.endpoints[0].name)
         self._scope.announce(step)
