@@ -23,9 +23,9 @@ from hexdag_lab.serialization import stored
 from hexdag_lab.worker.process.jobs import WaitAbandoned, current_jobs
 from hexdag_lab.worker.reporter.attempt_calls import LabLink
 
-from .arguments import digest_of
+from .callers import caller_of, numbers_of
 from .scope import StepScope
-from .tool_code import enclosed_values, read_code
+from .tool_code import read_code
 
 MAX_DAYS = 3650
 MAX_SILENCES = 10  #: in a dry run, where a loop of reminders would never end
@@ -81,11 +81,11 @@ def receive(scope: StepScope, seconds: float | None, dry_run: Any, where: Messag
 
     arguments = json.dumps({} if seconds is None else {"seconds": seconds})
     code = "" if where is None else read_code(where, with_data=False).digest
-    caller = "" if where is None else digest_of(code, enclosed_values(where))
+    caller = "" if where is None else caller_of(where, code)
     with _after_abandoned_calls(scope):
         # Calls side by side come in any order after a restart, and each must get its own message again.
-        own_numbers = [number for number, known in scope.attempt.callers.copy().items() if caller and known == caller]
-        number = calls.take_count(RECEIVE, key_of=str, preferred=sorted(own_numbers))
+        own_numbers = numbers_of(caller, scope.attempt.callers.copy()) if caller else []
+        number = calls.take_count(RECEIVE, key_of=str, preferred=own_numbers)
         if caller:
             scope.attempt.callers[number] = caller
         handle = scope.announce(

@@ -1,8 +1,11 @@
 """`receive(where=)` takes only its reply, and leaves the other messages of the group as they are."""
 
 import asyncio
+import re
 import threading
 from contextvars import copy_context
+from dataclasses import dataclass
+from functools import partial
 
 import pytest
 
@@ -10,6 +13,7 @@ import hexdag_lab as hx
 from hexdag_lab.core.machine.case_tests.results import summary_of
 from hexdag_lab.lab.queues.status import queue_status
 from hexdag_lab.runtime.leader import archiving
+from hexdag_lab.worker.steps.callers import caller_of, numbers_of
 from hexdag_lab.worker.steps.scope import current_scope
 from tests.queues.groups.desks import add, message, open_desk, text_of, until_state
 from tests.queues.walking import ME, PATIENCE, change_to, lines, states, write
@@ -179,6 +183,11 @@ def reply_of(sender, seconds=None):
     return text_of(hx.context().receive(seconds, where=lambda other: other["by"] == sender))
 
 
+def nested_reply_of(sender):
+    people = [Person(sender)]
+    return text_of(hx.context().receive(where=lambda other: other["by"] == people[0].name))
+
+
 @hx.node(each="mails")
 async def ask_both(first, book):
     """Its calls change their order with each pass, as a framework's parallel tools may."""
@@ -187,7 +196,7 @@ async def ask_both(first, book):
     tracker = current_scope().calls
     tasks = {}
     for sender in senders:
-        tasks[sender] = asyncio.create_task(asyncio.to_thread(reply_of, sender))
+        tasks[sender] = asyncio.create_task(asyncio.to_thread(nested_reply_of if first["text"] else reply_of, sender))
         while not (tracker.open_handles() or tasks[sender].done()):  # noqa: ASYNC110 (no event says it)
             await asyncio.sleep(0.01)
     return {sender: await task for sender, task in tasks.items()}
@@ -195,11 +204,12 @@ async def ask_both(first, book):
 
 @pytest.mark.parametrize("replies", [("ann", "bob"), ("bob", "ann")])
 @pytest.mark.parametrize("is_moved", [False, True])
-def test_calls_side_by_side_keep_their_own_replies(tmp_path, book, replies, is_moved):
+@pytest.mark.parametrize("text", ["", "nested"])
+def test_calls_side_by_side_keep_their_own_replies(tmp_path, book, replies, is_moved, text):
     for number, sender in enumerate(replies, 1):
         with hx.Lab(pool="inline", store=f"sqlite:///{tmp_path / 'lab.db'}", owner=ME) as lab:
             desk = open_desk(lab, book, ask_both)
-            add(desk, message("A", 0))
+            add(desk, message("A", 0, text))
             if number == 1:
                 desk.feed.wait(lambda state: len(state.queue.cases["A/0"].listeners) == 2, PATIENCE)
             elif is_moved:
@@ -207,6 +217,52 @@ def test_calls_side_by_side_keep_their_own_replies(tmp_path, book, replies, is_m
             add(desk, message("A", number, f"from {sender}", by=sender))
             results = desk.wait(PATIENCE)
     assert results["ask_both"] == {"A/0": {"ann": "from ann", "bob": "from bob"}}
+
+
+class Person:
+    def __init__(self, name, log=()):
+        self.name, self.log = name, log
+
+    def has_sent(self, other):
+        return other["by"] == self.name
+
+
+@dataclass(slots=True)
+class Desk:
+    person: Person
+
+    def __call__(self, other):
+        return self.person.has_sent(other)
+
+
+def enclosing(value, *others):
+    return lambda other: (value, others)
+
+
+FILTERS = {
+    "an object in a list": lambda name, log: enclosing([[Person(name)], log]),
+    "an object beside its log": lambda name, log: enclosing(Desk(Person(name, log))),
+    "a dict in a dict": lambda name, log: enclosing({"to": {"name": name}, "log": log}),
+    "a set": lambda name, log: enclosing({name, "hr"}),
+    "a pattern": lambda name, log: enclosing(re.compile(name)),
+    "another function": lambda name, log: enclosing(enclosing(name)),
+    "a method": lambda name, log: Desk(Person(name)).__call__,
+    "a callable object": lambda name, log: Desk(Person(name)),
+    "a partial": lambda name, log: partial(Desk.__call__, Desk(Person(name))),
+    "behind a large table": lambda name, log: enclosing(list(range(100_000)), [[Person(name)]]),
+}
+
+
+@pytest.mark.parametrize("make", FILTERS.values(), ids=FILTERS)
+def test_a_call_is_known_again_by_values_at_any_depth_although_others_have_changed(make):
+    earlier = {0: caller_of(make("ann", []), "code"), 1: caller_of(make("bob", ["asked ann"]), "code")}
+    assert numbers_of(caller_of(make("bob", []), "code"), earlier)[0] == 1
+    assert numbers_of(caller_of(make("ann", ["asked bob"]), "code"), earlier)[0] == 0
+
+
+def test_calls_that_release_0_10_has_stored_keep_their_order_before_newer_ones():
+    caller = caller_of(enclosing([Person("ann")]), "code")
+    assert numbers_of(caller, {0: caller.partition("/")[0], 1: caller, 2: "other code"}) == [0, 1]
 
 
 def test_a_retry_does_not_hand_a_reply_to_an_earlier_call_that_got_a_silence(lab, book):
