@@ -18,6 +18,7 @@ from hexdag_lab.core.machine.proposals.tool_voters import is_left_to_agents, vis
 from hexdag_lab.core.machine.proposals.tool_votes import approvers
 from hexdag_lab.core.machine.queues.table import is_stage
 from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.steps.noes import no_since_request
 from hexdag_lab.core.machine.steps.shown_data import notes_on_changes
 from hexdag_lab.core.proposals.corrections import editable_arguments
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
@@ -191,8 +192,8 @@ def call_row(state: RunState, proposal: Proposal, viewer: str, read: Read = read
     if (correction := call.earlier_correction) is not None and not proposal.terminal:
         values = ", ".join(argument_lines(replace(call, arguments=correction.arguments)))
         warnings.append(f"That correction, {values}, no longer holds")
-    if call.earlier_no:
-        warnings.append(f"{EARLIER_NO}: {clean(call.earlier_no, MAX_REASON)}")
+    if earlier_no := call.earlier_no or no_since_request(state, proposal):
+        warnings.append(f"{EARLIER_NO}: {clean(earlier_no, MAX_REASON)}")
     if call.earlier_run:
         warnings.append(f"An equal call has run in {call.earlier_run}")
     return {

@@ -1,7 +1,8 @@
 """Whether a decision on a call still holds. A first run, a repeat, a retry, a move and a restart all ask `why_lapsed`.
 
 A yes covers the arguments, the tool's code, the injected data, and the messages of the group up to then. A no covers
-an equal call. If a no has lapsed, that call is asked for again: it never runs unasked.
+an equal call, until its caller reads a message or a note and tries again. If a no has lapsed, that call is asked for
+again: it never runs unasked. `noes` has what a person's no means for other nodes.
 
 `tests/queues/groups/test_decisions.py` has the table of all cases.
 
@@ -22,6 +23,7 @@ from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.core.runs.injected_fields import uncovered_fields
 from hexdag_lab.core.runs.steps import StepIntent
 
+from .noes import has_read_note_since, rejections_elsewhere
 from .passes import ScopePass
 from .record import StepEntry
 from .replay_rules import UNCHANGED, Restart
@@ -33,6 +35,7 @@ class Lapse(Enum):
 
     OTHER_CALL = auto()  # it has other arguments, or is for another case
     MESSAGE = auto()
+    NOTE = auto()
     CODE = auto()
     INJECTED_DATA = auto()
     REJECTED = auto()  # voters have said no since
@@ -54,8 +57,12 @@ def why_lapsed(current: ScopePass, decided: StepEntry, intent: StepIntent) -> La
             return Lapse.REJECTED
         return _why_not_covered(current, decided, decided.intent, intent)
     if decided.state == "rejected" and decided.key != intent.key:  # the caller tries again
-        return Lapse.MESSAGE if has_received_since(current.state, decided) else None
+        if intent.place.stage:
+            return Lapse.MESSAGE if has_received_since(current.state, decided) else None
+        return Lapse.NOTE if has_read_note_since(current.state, decided) else None
     vote = current.state.proposals.get(decided.request)
+    if vote is not None and _overrules_person(current, vote, intent):
+        return Lapse.REJECTED
     # A message replaces a request at once, so none can have come since this one was made.
     if vote is not None and (not vote.terminal or vote.state is ProposalState.APPLIED):
         shown = last_shown(current, intent) or decided.intent
@@ -64,6 +71,13 @@ def why_lapsed(current: ScopePass, decided: StepEntry, intent: StepIntent) -> La
         if vote.call is not None and not vote.terminal and intent.has_edited > vote.call.has_edited:
             return Lapse.CODE  # the user has added `edited=` in order to correct this very call
     return None if current.stands(decided) else Lapse.RESTART
+
+
+def _overrules_person(current: ScopePass, vote: Proposal, intent: StepIntent) -> bool:
+    """Whether agents have approved a call while a person has rejected an equal one of another node."""
+    if vote.state is not ProposalState.APPLIED or vote.ballots_of_people:
+        return False
+    return bool(rejections_elsewhere(current.state, current.node, intent))
 
 
 def _has_news_since(current: ScopePass, tried: StepEntry) -> bool:
@@ -135,7 +149,8 @@ def _vote_before(current: ScopePass, tried: StepEntry) -> Proposal | None:
 def rejections_of(current: ScopePass, intent: StepIntent) -> list[StepEntry]:
     """Return a step for each vote in which somebody has said no to an equal call, the latest first.
 
-    A later yes overrules them once its call may have acted. Until then, that yes can lapse."""
+    In other nodes, only a person's no counts. A later yes overrules a no once its call may have acted. Until then,
+    that yes can lapse."""
     rejected: dict[str, StepEntry] = {}
     for entry in _voted_steps(current, intent):
         if entry.may_have_acted:
@@ -143,4 +158,5 @@ def rejections_of(current: ScopePass, intent: StepIntent) -> list[StepEntry]:
         vote = current.state.proposals[entry.request]
         if vote.state in (ProposalState.REJECTED, ProposalState.EXPIRED) and objections_to(vote):
             rejected.setdefault(vote.id, entry)
-    return list(rejected.values())
+    entries = [*rejected.values(), *rejections_elsewhere(current.state, current.node, intent)]
+    return sorted(entries, key=lambda entry: entry.seq, reverse=True)

@@ -41,6 +41,7 @@ def _step_reached(state: RunState, e: ev.StepReached) -> RunState:
         scope = scope._replace(passed_over=_passed_over(current, entry, superseded))
     if entry.request in state.proposals and not entry.is_replay:
         scope = _with_vote(scope, entry)
+        steps = steps.with_vote(entry)
     if e.step.kind not in _NO_TOOLS:
         steps = note_marked(steps, e.node, e.step.name)
     if e.diverges:

@@ -324,6 +324,7 @@ class StepRecord(NamedTuple):
         without_slot: By node, the fence of an attempt that has found no slot, and why.
         by_key: By node and key, the id of the latest action in any of its scopes.
         awaited: By request, the steps in `waits` that have it. `node_waits` has those that belong to no case.
+        voted: Outside queues, `ScopeRecord.votes` for the whole run: by the digest of a call, the steps of each node.
     """
 
     entries: LayeredMap[StepEntry] = LayeredMap({})
@@ -339,6 +340,7 @@ class StepRecord(NamedTuple):
     by_key: LayeredMap[str] = LayeredMap({})
     awaited: LayeredMap[frozenset[str]] = LayeredMap({})
     node_waits: frozenset[str] = frozenset()
+    voted: LayeredMap[FrozenDict[tuple[str, ...]]] = LayeredMap({})
 
     def of_node(self, node: str) -> NodeSteps:
         return self.nodes.get(node, NEW_NODE)
@@ -394,6 +396,15 @@ class StepRecord(NamedTuple):
         if entry.may_have_acted and entry.state != "running":
             by_key = by_key.set(f"{entry.node} {entry.key}", entry.id)
         return record._replace(entries=self.entries.set(entry.id, entry), running=running, by_key=by_key)
+
+    def with_vote(self, entry: StepEntry) -> StepRecord:
+        """Return the record that lists a step among those whose call was put to the vote."""
+        steps_by_node = self.voted.get(entry.intent.digest) or FrozenDict()
+        ids = steps_by_node.get(entry.node, ())
+        if entry.intent.place.stage or entry.id in ids:
+            return self
+        steps_by_node = steps_by_node.updated({entry.node: (*ids, entry.id)})
+        return self._replace(voted=self.voted.set(entry.intent.digest, steps_by_node))
 
     def _with_wait(self, entry: StepEntry) -> StepRecord:
         ids = frozenset({entry.id, *self.awaited.get(entry.request, ())})

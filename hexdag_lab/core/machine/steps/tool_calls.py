@@ -14,8 +14,6 @@ from hashlib import sha256
 
 from hexdag_lab.core.machine.proposals.tool_votes import (
     approvers,
-    describe_objections,
-    objections_to,
     open_tool_vote,
     rejection_text,
 )
@@ -37,6 +35,7 @@ from .doubts import Doubt, ask_about, doubt_about, is_harmless_to_repeat, shared
 from .equal_calls import match_by_injected
 from .flagged_errors import flagged_try
 from .idempotency_keys import idempotency_key, last_try, new_idempotency_key
+from .noes import describe_rejection, noes_of_people
 from .other_scopes import ask_about_other_scopes
 from .record import StepEntry
 from .replay_rules import UNCHANGED
@@ -317,7 +316,8 @@ class AnnouncedCall(AnnouncedStep):
         answer = self.step.state.tools.answer_for_all(self.step.state.version, self.node, intent.name)
         if answer and earlier is not None and earlier.is_reworded:
             return self._take_earlier(earlier, answer)
-        rejections = [self.step.state.proposals[entry.request] for entry in rejections_of(self.current, intent)]
+        rejected_steps = rejections_of(self.current, intent)
+        rejections = [self.step.state.proposals[entry.request] for entry in rejected_steps]
         is_of_model = intent.name in self.current.scope.progress.asked_tools
         call = ProposedCall(
             self.node,
@@ -337,7 +337,7 @@ class AnnouncedCall(AnnouncedStep):
             has_edited=intent.has_edited,
             tells_model=is_of_model and not intent.has_edited,
             speaker=intent.speaker,
-            earlier_no=describe_objections(rejections[0]) if rejections else "",
+            earlier_no=describe_rejection(self.step.state, self.node, rejected_steps[0]) if rejections else "",
         )
         if intent.place.stage:
             call = self._with_messages(call)
@@ -402,9 +402,8 @@ class AnnouncedCall(AnnouncedStep):
 
 def _why_person_after(rejections: list[Proposal]) -> str:
     """No agent may overrule a person, and nobody may ask agents until one of them says yes."""
-    for vote in rejections:
-        if set(vote.ballots_of_people).intersection(objections_to(vote)):
-            return "a person has rejected it before"
+    if any(map(noes_of_people, rejections)):
+        return "a person has rejected it before"
     if len(rejections) >= MAX_REJECTIONS:
         return f"it was rejected {MAX_REJECTIONS} times or more"
     return ""

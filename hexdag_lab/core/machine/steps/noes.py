@@ -1,0 +1,78 @@
+"""How far a no reaches outside queues: to the equal calls of other nodes, and up to a later note."""
+
+from __future__ import annotations
+
+from hexdag_lab.core.machine.proposals.tool_votes import describe_objections, objections_to
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
+from hexdag_lab.core.runs.steps import StepIntent
+from hexdag_lab.core.votes.ballot import Ballot
+
+from .record import StepEntry
+
+
+def noes_of_people(vote: Proposal) -> list[Ballot]:
+    """Return the ballots with which people have rejected a call; none if it is open or approved."""
+    if vote.state not in (ProposalState.REJECTED, ProposalState.EXPIRED):
+        return []
+    return [ballot for ballot in objections_to(vote) if ballot in vote.ballots_of_people]
+
+
+def rejections_elsewhere(state: RunState, node: str, intent: StepIntent) -> list[StepEntry]:
+    """Return the steps of other nodes in which a person has rejected an equal call, the latest first.
+
+    Nodes have different inputs, so only the arguments and the injected data count. A person's later yes overrules a
+    no once its call may have acted."""
+    steps_by_node = state.steps.voted.get(intent.digest, {})
+    if intent.place.stage or not steps_by_node.keys() - {node}:
+        return []
+    rejections = _equal_steps(state, intent, set(steps_by_node) - {node})
+    rejections = [entry for entry in rejections if noes_of_people(state.proposals[entry.request])]
+    if not rejections:
+        return []
+    approvals = (entry for entry in _equal_steps(state, intent, set(steps_by_node)) if entry.may_have_acted)
+    by_people = (entry for entry in approvals if state.proposals[entry.request].ballots_of_people)
+    last_yes = max((_decided_at(state, entry) for entry in by_people), default=0.0)
+    standing = (entry for entry in rejections if _decided_at(state, entry) >= last_yes)
+    return sorted(standing, key=lambda entry: entry.seq, reverse=True)
+
+
+def _equal_steps(state: RunState, intent: StepIntent, nodes: set[str]) -> list[StepEntry]:
+    """Return the steps of some nodes in which an equal call was put to the vote."""
+    steps_by_node = state.steps.voted[intent.digest]
+    entries = (state.steps.entries[id_] for node in sorted(nodes) for id_ in steps_by_node[node])
+    voted = (entry for entry in entries if entry.request in state.proposals)
+    return [entry for entry in voted if not _has_other_subject(entry.intent, intent)]
+
+
+def _has_other_subject(one: StepIntent, other: StepIntent) -> bool:
+    return bool(one.subject and other.subject) and not one.has_subject_of(other)
+
+
+def _decided_at(state: RunState, entry: StepEntry) -> float:
+    return state.proposals[entry.request].decided_at or 0.0
+
+
+def describe_rejection(state: RunState, node: str, rejected: StepEntry) -> str:
+    """Return an earlier no for the card of a call of `node`: "dana said no: wrong address (in send_offer)"."""
+    text = describe_objections(state.proposals[rejected.request])
+    if rejected.node == node or rejected.intent.place.stage:
+        return text
+    return f"{text} (in {rejected.node})"
+
+
+def no_since_request(state: RunState, request: Proposal) -> str:
+    """Return a person's no to another node's equal call, for a card that was open already; empty if there is none."""
+    for id_ in state.steps.awaited.get(request.id, ()):
+        waiting = state.steps.entries[id_]
+        if rejections := rejections_elsewhere(state, waiting.node, waiting.intent):
+            return describe_rejection(state, waiting.node, rejections[0])
+    return ""
+
+
+def has_read_note_since(state: RunState, rejected: StepEntry) -> bool:
+    """Whether the present attempt of a step's node has read a note that came after the no to that step."""
+    notes = state.nodes[rejected.node].notes
+    decided_at = _decided_at(state, rejected)
+    later_notes = (note for note in notes.given if state.versions[note.version - 1].at > decided_at)
+    return any(map(notes.step_of, later_notes))
