@@ -299,6 +299,9 @@ class World:
         batch.events += [(run, event) for event in made]
         batch.sent += [effect for effect in asked if isinstance(effect, ef.Send)]
         batch.effects += [(run, effect) for effect in asked if not isinstance(effect, ef.Reply | ef.Send)]
+        if run == RUN and state.resting and not after.resting:
+            # A resting run ignores the pool's offers, so the real controller repeats the latest one when the run wakes.
+            self._decide(batch, run, self.pool.offer())
 
     def _commit(self, batch: _Batch) -> None:
         self.states = batch.states
