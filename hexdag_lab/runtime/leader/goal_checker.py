@@ -22,6 +22,7 @@ from hexdag_lab.runtime.artifacts.results import Results
 from hexdag_lab.runtime.artifacts.shipping import Shipping
 from hexdag_lab.runtime.thread import on_thread
 from hexdag_lab.worker.queues import grading
+from hexdag_lab.worker.queues.goal_answers import read_goal_answer
 
 from .case_checks import LiveStates, SendCommand, grading_context
 
@@ -77,7 +78,8 @@ class GoalChecker:
         except BaseException as error:  # loading runs the user's code; another leader may have what is missing
             reason = masked_text(f"{done_when.name} or a result cannot be loaded: {error!r}")
             return answer_for(state, None, shortened(reason, MAX_GOAL_REASON), is_postponed=True)
-        context = grading_context(state, self._shipping, self._send)._replace(max_reason=MAX_GOAL_REASON)
+        context = grading_context(state, self._shipping, self._send)
+        context = context._replace(max_reason=MAX_GOAL_REASON, read_answer=read_goal_answer)
         is_private = any(is_hidden(state.nodes[name]) for names in nodes.values() for name in names)
         answer = grading.call_test(done_when.name, partial(function, **arguments), context, is_private=is_private)
         if answer.lacks_verdict:  # {"met": False} must not pass

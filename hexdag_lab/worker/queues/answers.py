@@ -26,7 +26,7 @@ def read_answer(answer: Any) -> CaseCheck:
 
     `(False, "late")`, `{"pass": False, "reason": "late"}` and `"FAIL: late"` all say the same.
     """
-    verdict, reason = _split(answer)
+    verdict, reason = split_answer(answer)
     why = "" if reason is None else str(reason)
     if verdict is None or inspect.isgenerator(verdict) or inspect.ismethod(verdict):
         text = "the test has returned no truth value; let it return True or False"
@@ -39,7 +39,7 @@ def read_answer(answer: Any) -> CaseCheck:
     return CaseCheck(False, why)
 
 
-def _split(answer: Any) -> tuple[Any, Any]:
+def split_answer(answer: Any) -> tuple[Any, Any]:
     """Return the verdict and the reason in an answer. Any other value is its own verdict."""
     if isinstance(answer, Mapping):
         fields = answer
@@ -68,6 +68,10 @@ def _is_pair(answer: Any) -> bool:
     if not isinstance(answer, tuple | list) or len(answer) != 2:
         return False
     verdict, reason = answer
-    if verdict is None or type(verdict).__name__ in ("bool", "bool_"):  # also numpy's
+    if verdict is None or is_bool(verdict):
         return True
     return isinstance(answer, tuple) and isinstance(reason, str)
+
+
+def is_bool(value: Any) -> bool:
+    return type(value).__name__ in ("bool", "bool_")  # also numpy's

@@ -46,6 +46,7 @@ class GradingContext(NamedTuple):
     allow: tuple[str, ...] = ()
     fence: int = 1  # in the test of a proposal, that of its job, which selects the stricter guard
     max_reason: int = MAX_REASON
+    read_answer: Callable[[Any], CaseCheck] = read_answer
 
 
 def grade(
@@ -161,7 +162,7 @@ class _TestThread(threading.Thread):
         self.check = replace(check, why=encodable(shortened(why, self._grading.max_reason)))
 
     def _answer(self, running: RunningCall) -> CaseCheck:
-        return read_answer(running.result(self._test()))
+        return self._grading.read_answer(running.result(self._test()))
 
     def _report(self, report: CallReport) -> Grants | None:
         grants: Grants | None = Grants()
