@@ -25,7 +25,10 @@ class Conflict:
     def __str__(self) -> str:
         if self.kind in ("dangling", "unbound", "type"):  # `theirs` is the graph's own error
             return f"this change no longer fits: {self.theirs}"
-        return f"this change {self.action}, but meanwhile {self.theirs}"
+        text = f"this change {self.action}, but meanwhile {self.theirs}"
+        if self.kind == "cycle":
+            return f"{text}: {' -> '.join(self.keys)}"
+        return text
 
     @property
     def action(self) -> str:

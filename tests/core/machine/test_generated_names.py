@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.explain.conversation import rivals
@@ -179,7 +181,8 @@ def test_an_edge_does_not_go_to_another_node_that_has_got_the_name():
     late = lab.change().add_edge("logs_1", "report")
     edited = with_params(lab.change(), "logs_1", a=2)
     lab.propose("p2", lab.change().remove_node("logs_1"), "dana")
-    lab.propose("p3", lab.change().add_node(edited.target.nodes["logs_1"].after("gate")), "dana")
+    lab.propose("p3", lab.change().add_node(edited.target.nodes["logs_1"].after("gate")), "west")
+    lab.approve("p3")
     lab.send(ms.Propose(lab.now, "p4", late, "east"))
     assert (lab["p4"].state, lab.turns()) == ("CONFLICTED", [("east", "revision", "p4")])
 
@@ -211,3 +214,21 @@ def test_two_equal_nodes_of_one_change_stay_two_if_the_graph_has_one_of_them():
     lab.approve("p2")
     assert services(lab) == {"diagnose_1": 10, "diagnose_2": 10}
     lab.crash()
+
+
+@pytest.mark.parametrize(
+    ("effects", "has_seen_it", "count"), [(True, True, 2), (True, False, 1), (False, True, 1)], ids=str
+)
+def test_an_action_is_added_again_only_by_a_model_that_has_seen_it_in_the_graph(effects, has_seen_it, count):
+    def page(base, name):
+        return generated(base.add_node(operation("page", name, effects=effects, inputs={"source": "alert"})))
+
+    lab = Team(GRAPH)
+    earlier = lab.change()
+    lab.propose("p1", page(earlier, "page_1"), "east")
+    lab.approve("p1")
+
+    lab.propose("p2", page(lab.change() if has_seen_it else earlier, "page_2"), "west")
+    lab.vote("p2", "dana")
+
+    assert sum(name.startswith("page") for name in lab.state.dag) == count

@@ -155,7 +155,7 @@ def test_an_innocent_pair_that_closes_a_cycle_is_caught_when_the_first_is_applie
            0  p1 applied: 1.00 of more than 0.50
            0  v2 by ada: +1 edge
            0  p2 conflicted: ada was quicker to rewire b (p1, v2): this change adds b -> a, but meanwhile other edges \
-form a cycle with it. If it is still wanted, bob has to propose it again on v2
+form a cycle with it: b -> a -> b. If it is still wanted, bob has to propose it again on v2
     """)
     assert lab.state.version == 2
 

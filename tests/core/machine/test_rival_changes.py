@@ -161,7 +161,8 @@ def test_the_hold_lasts_through_a_conflict_a_crash_and_the_revision():
 def test_an_agent_that_answers_with_the_same_conflict_is_asked_three_times():
     lab = Team(DAG)
     stale = with_params(lab.change(), "fit", a=3)
-    lab.propose("p1", with_params(lab.change(), "fit", a=2), "dana")
+    lab.propose("p1", with_params(lab.change(), "fit", a=2), "east")
+    lab.approve("p1")
     lab.propose("p2", stale, "west")
     for number in range(3):
         lab.revise(f"again{number}", stale, "west")
@@ -180,7 +181,7 @@ def test_an_agent_is_not_asked_again_after_a_persons_no():
 def test_a_revision_wakes_no_resting_run_without_a_person():
     lab = Team(DAG, Majority(), more=[Seat("heavy", weight=10, votes="here")])
     stale = with_params(lab.change(), "fit", a=3)
-    lab.propose("p1", with_params(lab.change(), "fit", a=2), "dana")
+    lab.propose("p1", with_params(lab.change(), "fit", a=2), "east")
     lab.vote("p1", "heavy")
     lab.runs("load", "fit", "report")
     assert lab.state.resting

@@ -445,7 +445,7 @@ def end_in_conflict(step: Step, proposal: Proposal, clash: Conflict, by: str) ->
     step.emit(
         ev.ProposalConflicted,
         proposal=proposal.id,
-        why=f"{cause_of(proposal, clash, rival)}. {next_step(step.state, proposal)}",
+        why=f"{cause_of(proposal, clash, rival)}. {next_step(step.state, proposal, rival)}",
         by=by if rival is None else rival.proposer,
         conflict=clash,
         other="" if rival is None else rival.id,

@@ -105,9 +105,9 @@ def _settings(spec: NodeSpec, names: list[str]) -> str:
     return first_few([f"{name}={brief(masked(name, spec.params[name]))}" for name in names], MAX_PARAMS)
 
 
-def next_step(state: RunState, proposal: Proposal) -> str:
+def next_step(state: RunState, proposal: Proposal, rival: Proposal | None) -> str:
     """Say what happens after a conflict."""
-    if not may_try_again(state, proposal):
+    if not may_try_again(state, proposal, rival):
         return f"If it is still wanted, {proposal.proposer} has to propose it again on v{state.version}"
     if has_revisions_left(state, proposal):
         return f"{proposal.proposer} is asked again"

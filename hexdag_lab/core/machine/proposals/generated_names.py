@@ -109,6 +109,8 @@ class _Namer:
             return False
         if node not in state.versions[proposal.base - 1].dag:
             return True
+        if state.dag.nodes[node].effects:  # the model has seen this action, and asks for it once more
+            return False
         # An agent that repeats a given node, or one of its own, wants another sample.
         return _author_of(state, node) not in (None, proposal.by)
 

@@ -75,12 +75,39 @@ def came_too_late(proposal: Proposal | None) -> bool:
     return only_gets_inputs(proposal.changeset, proposal.broken.node)
 
 
-def may_try_again(state: RunState, proposal: Proposal) -> bool:
-    """Whether the proposer gets a turn when the graph or the run has moved on, and its proposal no longer fits."""
+def may_try_again(state: RunState, proposal: Proposal, rival: Proposal | None = None) -> bool:
+    """Whether the proposer gets a turn when the graph or the run has moved on, and its proposal no longer fits.
+
+    `rival` has won a conflict with it. Once the proposal has ended, it names that rival itself."""
     seat = state.seats.get(proposal.by)
     if seat is None or seat.replies is None or state.ending is not None:
         return False
+    rival = rival or state.proposals.get(proposal.other)
+    if rival is not None and _is_persons_own(state, rival) and not _is_awaited(state, proposal):
+        return False  # the person has decided what that node is to be
     return is_revisable(proposal) and not is_refused_by_person(proposal)
+
+
+def _is_persons_own(state: RunState, proposal: Proposal) -> bool:
+    seat = state.seats.get(proposal.by)
+    return seat is not None and seat.human and proposal.evidence is None and proposal.fix is None
+
+
+def _has_approval(proposal: Proposal) -> bool:
+    if proposal.approved or proposal.voided:  # a new vote has taken those ballots away, and they may have said yes
+        return True
+    return any(ballot.choice is Choice.APPROVE for ballot in proposal.ballots)
+
+
+def _is_awaited(state: RunState, proposal: Proposal) -> bool:
+    """Whether somebody has approved a proposal or one that it revises, or nodes are held for its proposer's answer."""
+    if any(map(_has_approval, (proposal, *forerunners(state, proposal)))):
+        return True
+    for hold in state.holds:
+        # A proposal that conflicts as it arrives is linked to its hold only afterwards.
+        if hold.agent == proposal.by and (proposal.id in hold.proposals or not state.has_seen(hold)):
+            return True
+    return False
 
 
 def has_revisions_left(state: RunState, proposal: Proposal) -> bool:
