@@ -45,13 +45,14 @@ from hexdag_lab.core.dag.code.identity.clients.finding import (
     recipe_of,
 )
 from hexdag_lab.core.dag.code.identity.clients.libraries import (
+    has_base,
     has_client,
     is_client,
     is_compiled_graph,
     keeps_conversation,
     library_of,
 )
-from hexdag_lab.core.dag.code.identity.clients.recipe import ClientRecipe
+from hexdag_lab.core.dag.code.identity.clients.recipe import ClientRecipe, built
 from hexdag_lab.core.dag.code.identity.clients.unpicklable import SCALARS, is_instance
 from hexdag_lab.core.dag.code.identity.full_digest import FullDigest, hidden_globals, is_dispatcher
 from hexdag_lab.core.dag.code.identity.function_code import code_of
@@ -86,6 +87,7 @@ _SETUP = b"hexdag-setup-1\n"  #: after the header, if a pickle of `setup=` comes
 MOST_SOURCE = 20_000  #: bytes of the text of a function
 _PYTHON = f"{sys.version_info[0]}.{sys.version_info[1]}"
 _OF_A_LIMIT = re.compile(r"_thread\.(lock|RLock)|(Lock|Semaphore) objects|EventLoop")  #: in the errors of `pickle`
+_TOOLSET = "MCPToolset"  #: pydantic-ai's class
 _ADVICE = "create connections and open files inside the function, or in one that is named in @hx.node(setup=…)"
 _ADVICE_FOR_LIMITS = (
     "create a connection inside the function, or in one that is named in @hx.node(setup=…), but replace a lock or "
@@ -613,6 +615,8 @@ class _Pickler(Pickler):
         self.has_objects = self.has_objects or is_instance(obj)
         self.has_agents = self.has_agents or keeps_conversation(obj)
         recipe = recipe_of(obj, self._reading)
+        if recipe is None and id(obj) in built and has_base(obj, "AbstractToolset"):
+            recipe = built[id(obj)]  # a toolset looks like a client once it was used, and this copy of it does not yet
         if recipe is None and self._imports_agents:
             recipe = import_of_agent(obj, self._reading)
         if recipe is None and self._is_last_try:
@@ -622,6 +626,8 @@ class _Pickler(Pickler):
                 self.rebuilt.append(recipe)
             self.has_clients = True
             return clients.build, (recipe,)
+        if recipe is None and has_base(obj, _TOOLSET):  # only a closure deep inside it cannot be pickled
+            recipe = Unbuildable(_TOOLSET, NO_VARIABLE)
         self.refused = self.refused or recipe
         if is_compiled_graph(obj):
             raise PicklingError("cannot pickle a compiled graph")
@@ -805,14 +811,17 @@ def _refusal(client: Unbuildable, pickler: _Pickler) -> str:
 
 
 def _refusal_of_holder(holder: str, client_class: str, local_names: Mapping[str, str]) -> str:
+    if client_class == _TOOLSET and (not holder or holder in local_names):
+        text = f"it uses a toolset ({_TOOLSET}) that no global variable holds, so a worker cannot make it again"
+        return f"{text}; give it a global name, as in `shop = hx.tool({_TOOLSET}(…))` at the top level, and use that"
     if not holder:
         text = f"it uses a model client ({client_class}) that no global variable holds"
-        return f"{text}; make it inside the function, or assign it to a variable at the top level, and use that"
+        return f"{text}; make it inside the function, or give it a global name at the top level, and use that"
     text = f"`{holder}` holds a model client ({client_class}) that cannot be made again there"
     if holder not in local_names:
         return f"{text}; make it inside the function, or {advise_setup(holder)}"
     user = local_names[holder]
-    fix = f"make `{holder}` inside `{user}`, or at the top level of the notebook or script"
+    fix = f"make `{holder}` inside `{user}`, or at the top level of the notebook or script, as a global name"
     return f"{text}, because it is a local variable of the function around `{user}`; {fix}"
 
 
