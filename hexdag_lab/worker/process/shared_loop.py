@@ -11,6 +11,8 @@ after a while, and goes on with the others. When its thread next touches the loo
 
 A step that waits for people or for a lock must not stall the other tasks of its own attempt either. While it keeps its
 thread, they run on *stand-ins*: further threads, which only such an attempt ever starts.
+
+The tasks of an MCP connection may serve other attempts. So they neither pause nor end with the one that started them.
 """
 
 from __future__ import annotations
@@ -34,6 +36,7 @@ from weakref import WeakKeyDictionary, WeakSet
 
 from hexdag_lab.model_calls.recorder import detached
 
+from .mcp_connections import McpConnections, current_connection
 from .seeded_states import set_aside_states
 from .stacks import frames_of, is_importing, is_taking_lock, starved, user_line
 
@@ -107,6 +110,7 @@ class _Loop(asyncio.SelectorEventLoop):
         self.overtaken: dict[int | None, _Carrier] = {}  #: by the id of their thread
         self.calls: set[LoopCall] = set()  #: those that have begun, and not ended
         self.seeded_by: LoopCall | None = None  #: whose states the global random generators have
+        self.connections = McpConnections(lambda: [call for call in list(self.calls) if not call.is_ending])
         self._hash = id(self)  # an HTTP request asks for it 70 times
         super().__init__()
         self.set_debug(False)  # it would refuse the calls from the attempts' threads
@@ -180,6 +184,17 @@ class _Loop(asyncio.SelectorEventLoop):
         timer = super().call_at(when, fire, context=context)
         return timer
 
+    def create_task(self, coro: Any, **options: Any) -> asyncio.Task[Any]:  # type: ignore[override]  # as below
+        call, connection = _current.get(), self.connections.of_session(coro)
+        if call is None or connection is None:
+            return super().create_task(coro, **options)
+        context = options["context"] = options.get("context") or copy_context()
+        context.run(current_connection.set, connection)
+        session = super().create_task(coro, **options)
+        connection.sessions.add(session)
+        connection.openers.add(call)
+        return session
+
     def call_soon(  # type: ignore[override]  # the same arguments, without their variadic type
         self, callback: Callable[..., object], *args: Any, context: Context | None = None
     ) -> asyncio.Handle:
@@ -188,7 +203,8 @@ class _Loop(asyncio.SelectorEventLoop):
         task = getattr(callback, "__self__", None)
         if context is None or not isinstance(task, asyncio.Task) or (call := context.get(_current)) is None:
             return super().call_soon(callback, *args, context=context)
-        call.tasks.add(task)
+        owner = context.get(current_connection) or call
+        owner.tasks.add(task)
         step = task, partial(context.run, callback, *args)
         # A handover costs more than a short step, so steps of one call that follow each other share one.
         last = self._last
@@ -266,6 +282,7 @@ class LoopCall:
         self._overtaken: dict[_Carrier, int] = {}  # and those that block, with their `active_task`
         self.active_task = 0  #: the id of the task whose step or timer runs
         self.tasks: WeakSet[asyncio.Task[Any]] = WeakSet()
+        self.is_ending = False  #: its awaitable is done, and it only cleans up
         self._generators: WeakSet[AsyncGenerator[Any, Any]] = WeakSet()
         self._dropped: list[AsyncGenerator[Any, Any]] = []  # unfinished ones that nothing refers to any more
         self._closing: set[asyncio.Task[None]] = set()  # the tasks that close those
@@ -349,13 +366,17 @@ class LoopCall:
     @contextmanager
     def _as_the_loops_thread(self) -> Iterator[None]:
         hooks = sys.get_asyncgen_hooks()
-        sys.set_asyncgen_hooks(self._generators.add, self._close_soon)
+        sys.set_asyncgen_hooks(self._note_generator, self._close_soon)
         asyncio._set_running_loop(self._loop)
         try:
             yield
         finally:
             asyncio._set_running_loop(None)
             sys.set_asyncgen_hooks(*hooks)
+
+    def _note_generator(self, generator: AsyncGenerator[Any, Any]) -> None:
+        if current_connection.get() is None:  # the tasks of a connection close their own
+            self._generators.add(generator)
 
     def _stand_in(self) -> None:
         with self._as_the_loops_thread():
@@ -456,7 +477,11 @@ class LoopCall:
         try:
             self._value = await awaitable
         finally:
-            await self._clean_up()
+            self.is_ending = True
+            try:
+                await self._clean_up()
+            finally:
+                await self._loop.connections.close_unused()
 
     async def _clean_up(self) -> None:
         left = [task for task in self.tasks - self._closing if task is not self._main and not task.done()]
@@ -498,13 +523,20 @@ class LoopCall:
             if self._is_over or threading.current_thread() in self.carriers:  # the latter in a loop inside a step
                 self._run_in_order(steps)
             elif self._pausing:
-                self._postponed.append(steps)
+                self._postpone(steps)
                 return
             elif self._away or len(self.carriers) > 1:
                 task, step = steps.popleft()
                 self._run_on(self._carrier_for(task), deque([(task, step)]))
             else:
                 self._run_on(self._own, steps)
+
+    def _postpone(self, steps: deque[TaskStep]) -> None:
+        """Put off the steps of the attempt's own tasks. Those of a connection go on, on stand-ins."""
+        of_connections = [(task, step) for task, step in steps if task not in self.tasks]
+        self._postponed.append(deque((task, step) for task, step in steps if task in self.tasks))
+        for task, step in of_connections:
+            self._run_on(self._carrier_for(task), deque([(task, step)]))
 
     def _run_on(self, carrier: _Carrier, steps: deque[TaskStep]) -> None:
         carrier.steps.put(steps)
