@@ -12,7 +12,7 @@ from concurrent.futures import Future
 from itertools import chain, count
 from typing import Any, Literal, Protocol, TypeVar
 
-from hexdag_lab.core.runs.steps import StepGrant, StepIntent, StepPlace
+from hexdag_lab.core.runs.steps import StepGrant, StepIntent, StepPlace, TurnState
 
 T = TypeVar("T")
 
@@ -206,13 +206,22 @@ class StepHandle(AnyStepHandle):
         arguments: The text that is sent in place of none, if people have to read it.
         has_request: Whether people were asked, and their decision is not used yet.
         held_at: When the lab first held it back.
+        turn: For a call of an `LLMAgent`, tells the present `StepIntent.turn`.
     """
 
-    def __init__(self, tracker: StepTracker, intent: StepIntent, decision: Decision[StepGrant], arguments: str) -> None:
+    def __init__(
+        self,
+        tracker: StepTracker,
+        intent: StepIntent,
+        decision: Decision[StepGrant],
+        arguments: str,
+        turn: Callable[[], TurnState] | None = None,
+    ) -> None:
         super().__init__(tracker, intent.id)
         self.intent, self.decision, self.arguments = intent, decision, arguments
         self.has_request = False
         self.held_at: float | None = None
+        self.turn = turn
 
     @property
     def is_decided(self) -> bool:

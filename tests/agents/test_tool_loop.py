@@ -17,7 +17,7 @@ PRICE = (1000, 1000)  # a thousandth for each token
 
 
 def fail():
-    raise OSError("the line is down")
+    raise hx.NoRetry("the line is down")
 
 
 def test_a_task_is_an_instruction_and_results_of_tools_are_data(serve, tmp_path, pool):

@@ -91,6 +91,7 @@ from .queues.events import WalkerChanged as WalkerChanged
 from .steps.events import ActionAdopted as ActionAdopted
 from .steps.events import ActionsInherited as ActionsInherited
 from .steps.events import ActionsReleased as ActionsReleased
+from .steps.events import CallSkipped as CallSkipped
 from .steps.events import CasesMatched as CasesMatched
 from .steps.events import ItemsReturned as ItemsReturned
 from .steps.events import KeysRenamed as KeysRenamed
@@ -1121,7 +1122,7 @@ AnyEvent = (
     | ExperimentEnded | ExperimenterFailed | ExperimenterFinished | StudyEnded | ExperimentChosen | ExperimentProposed
     | EvaluationsDropped | ResultsPruned | ControlEnded | ExperimentDiscarded | ExperimenterPaused | StudyExtended
     | CaseJobChanged | CaseTestCharged | CaseTested | CaseTestEnded | CaseTestStarted
-    | JournalRepaired | NoteMissed | NotesRead
+    | JournalRepaired | NoteMissed | NotesRead | CallSkipped
     | HoldBegan | HoldAnswered | HoldEnded | HoldsPaused | HoldsResumed | TurnBegan | TurnEnded | GoalChecked
     | SpendingAllowed | SpendingExpected | SpendingHeld | TrialProgressed | VoterAdded
     | CallReferred | ChangeReferred | RequestReplaced | RulesChanged | VoteHandedOver
@@ -1135,7 +1136,7 @@ AnyEvent = (
 #: internal bookkeeping: agents' hooks are not called for these
 UNHOOKED = (
     CaseJobChanged, CaseTestCharged, CaseTested, OutcomeRecorded, HoldsPaused, HoldsResumed,
-    GoalChecked, JournalRepaired, NoteMissed, NotesRead,
+    GoalChecked, JournalRepaired, NoteMissed, NotesRead, CallSkipped,
     ShardChanged, SpendingAllowed, SpendingExpected, SpendingHeld, TrialProgressed, TurnBegan, TurnEnded,
     ActionAdopted, CasesMatched, ItemsReturned, KeysRenamed, MatchClosed, CaseRated, CasesChecked, ChecksSet,
     ActionsInherited, ActionsReleased, NodeParked, NodeUnparked, SlotAwaited, StepEnded, StepReached, StepsDropped,

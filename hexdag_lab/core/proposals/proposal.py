@@ -402,6 +402,8 @@ class Proposal:
     call_error: str = field(default="", kw_only=True)
     #: the nodes that do not start between the approval and the new version
     holds: tuple[str, ...] = field(default=(), kw_only=True)
+    #: why the approved call was given up before it began
+    why_not_run: str = field(default="", kw_only=True)
 
     @property
     def touches_approve(self) -> bool:

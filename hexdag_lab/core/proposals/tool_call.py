@@ -15,6 +15,7 @@ from hexdag_lab.core.runs.steps import call_text
 MAX_SPEAKERS = 3  #: that a title names
 NEW_MESSAGE = "a new or edited message has come"
 CALL_FAILED = "The call failed"
+CALL_NOT_RUN = "The call was not run"
 EARLIER_NO = "An equal call was rejected before"
 REPLACED = "replaced"  #: the rule by which a vote is refused that has not seen it
 

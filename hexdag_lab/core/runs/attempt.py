@@ -123,6 +123,10 @@ class Task(NamedTuple):
     recordings: tuple[Any, ...] = ()  # the `CaseRecording` of each case, which the leader adds
     proposed_in: int = 0  # the number of the test whose proposed side it runs
 
+    # -- A node that is no map: what follows if it fails
+    retries_left: int = 0
+    retry_on: tuple[str, ...] | None = None
+
     @property
     def id(self) -> AttemptId:
         """Identifies the attempt, in the pool and in its reports."""

@@ -42,10 +42,13 @@ class Looks(NamedTuple):
         made = max(self.made, look + 1)
         return Looks(self.readings + new, made, max(self.reached, look + 1), self.saved)
 
-    def before_last(self) -> Looks:
-        """Return the record without the latest attempt's last look, which will then get all notes."""
-        made = max(self.reached - 1, 0)
+    def first(self, made: int) -> Looks:
+        """Return the record of only the first looks, for a new attempt. The look after them will get all notes."""
         return Looks(tuple(reading for reading in self.readings if reading.look < made), made)
+
+    def before_last(self) -> Looks:
+        """Return the record without the latest attempt's last look."""
+        return self.first(max(self.reached - 1, 0))
 
 
 class NodeNotes(NamedTuple):
@@ -87,6 +90,10 @@ class NodeNotes(NamedTuple):
     def before_last_look(self) -> NodeNotes:
         """Return the record for an attempt that starts as if all notes had come before the last look."""
         return self.with_looks("", self.own.before_last())
+
+    def after_last_look(self) -> NodeNotes:
+        """Return the record for an attempt that repeats the last look, and gets all notes at the next."""
+        return self.with_looks("", self.own.first(self.own.reached))
 
     def changed(self, change: NoteChange, by: str, version: int) -> NodeNotes:
         """Return the record after a change that `by` has made in a version."""

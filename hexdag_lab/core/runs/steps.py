@@ -31,6 +31,12 @@ StepKind = Literal["action", "read_only", "question", "receive", "look", "planne
 """A dry run has "planned" in place of "action", and "refused" or "sent" for an unmarked request that may write.
 A "look", which is a call of `ctx.notes()`, is announced like a step, but recorded with the notes."""
 
+TurnState = Literal["", "early", "after_failure", "halted"]
+"""What the other calls in an answer of an `LLMAgent` mean for one. While it is "early", it may open its request but
+not run. It does not begin "after_failure" of an earlier action, or once an error has "halted" the answer."""
+
+SkipCause = Literal["note", "failure", "halt"]
+
 
 @record
 class StepPlace:
@@ -110,6 +116,8 @@ class StepIntent:
         where: Identifies the code of the `where=` of a call of `receive`; empty if it has none.
         answers: What that has said to the latest offer: the key, the `arrived_in` and the answer for each message.
         caller: Identifies that function with the values that it encloses, such as the sender whom it waits for.
+        looks: For a call that the model of an `LLMAgent` has asked for, how many looks came before it; otherwise 0.
+        turn: How such a call stands among the others of that answer. The journal does not keep it.
     """
 
     id: str
@@ -158,6 +166,8 @@ class StepIntent:
     where: str = ""
     answers: tuple[tuple[str, int, bool], ...] = ()
     caller: str = ""
+    looks: int = 0
+    turn: TurnState = ""
 
     def has_code_of(self, other: StepIntent) -> bool:
         return self.code == other.code or (bool(self.fixed_code) and self.fixed_code == other.fixed_code)
@@ -296,6 +306,7 @@ class StepGrant(NamedTuple):
         kind: What to do. "run" the tool, or its "dry_run". "replay" the `outcome` or the answer to the `question`.
             "park" until a `Wake`, or announce the step "again" soon. "suspend": end the attempt with its question.
             "refuse": fail the scope. "stop": the attempt was replaced. "offer": ask `where=` about `messages`.
+            "skip": the call does not begin, and its model is told `why`.
         outcome: For an action that is to run, that of the try which it repeats unasked, if any.
         call: The idempotency key of an action that is to run.
         why: The reason to refuse or to stop. For a replay or a run, what the user should know about it.
@@ -305,7 +316,7 @@ class StepGrant(NamedTuple):
         notes: What a look gets.
     """
 
-    kind: Literal["run", "dry_run", "replay", "park", "again", "suspend", "refuse", "stop", "offer"]
+    kind: Literal["run", "dry_run", "replay", "park", "again", "suspend", "refuse", "stop", "offer", "skip"]
     outcome: StepOutcome | None = None
     question: Question | None = None
     call: str = ""

@@ -12,16 +12,31 @@ class NoteReader:
 
     Attributes:
         notes: All that it has read so far.
+        looks: How often it has looked.
     """
 
     def __init__(self, ctx: RunContext | None) -> None:
         self._ctx = ctx
         self.notes: list[str] = []
+        self.looks = 0
+        self._ahead: list[str] | None = None
 
     def look(self) -> list[str]:
         """Return the notes that no earlier look has got."""
+        new_notes = self.look_ahead()
+        self._ahead = None
+        return new_notes
+
+    def look_ahead(self) -> list[str]:
+        """Make the next look now. A replay need not look ahead, and still has the same number of looks."""
+        if self._ahead is None:
+            self._ahead = self._read()
+        return self._ahead
+
+    def _read(self) -> list[str]:
         if self._ctx is None:
             return []
+        self.looks += 1
         new_notes = self._ctx.notes()[len(self.notes) :]
         self.notes += new_notes
         return new_notes

@@ -4,14 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
-from pydantic_ai import RunContext
+from pydantic_ai import RunContext, Tool
 from pydantic_ai.toolsets import AbstractToolset, CombinedToolset, FunctionToolset, ToolsetTool, WrapperToolset
 
-from hexdag_lab.agents.model_config import Mind
+from hexdag_lab.worker.steps.marks import options_of
 
-from .tool_results import result_for_model
+from .answer_calls import AnswerCalls
 
 
 def toolset_of(tools: Sequence[Any]) -> AbstractToolset[None]:
@@ -20,14 +21,28 @@ def toolset_of(tools: Sequence[Any]) -> AbstractToolset[None]:
     return CombinedToolset([FunctionToolset(functions), *toolsets]) if toolsets else FunctionToolset(functions)
 
 
+def actions_among(tools: Sequence[Any]) -> frozenset[str]:
+    """Return the names of the functions that may act. A server checks the arguments of its own tools."""
+    functions: dict[str, Any] = {}
+    for tool in tools:
+        if isinstance(tool, FunctionToolset):
+            functions |= {name: each.function for name, each in tool.tools.items()}
+        elif isinstance(tool, Tool):
+            functions[tool.name] = tool.function
+        elif not isinstance(tool, AbstractToolset):
+            functions[tool.__name__] = tool
+    marks = {name: options_of(function) for name, function in functions.items()}
+    return frozenset(name for name, options in marks.items() if options is None or options.read_only is not True)
+
+
 @dataclass
 class TaskTools(WrapperToolset[None]):
-    """The agent's tools, whose results are prepared for its model."""
+    """The agent's tools, whose calls go through `answers`."""
 
-    mind: Mind
+    answers: AnswerCalls
 
     async def call_tool(
         self, name: str, tool_args: dict[str, Any], ctx: RunContext[None], tool: ToolsetTool[None]
     ) -> Any:
-        result = await super().call_tool(name, tool_args, ctx, tool)
-        return result_for_model(name, result, self.mind)
+        call = partial(super().call_tool, name, tool_args, ctx, tool)
+        return await self.answers.run(name, call, ctx)

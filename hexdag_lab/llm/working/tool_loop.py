@@ -17,9 +17,10 @@ from pydantic_ai.messages import ModelMessage, UserPromptPart
 from hexdag_lab.agents.model_config import Mind, ModelQuestion, NoAnswer
 from hexdag_lab.core.runs.agent_calls import CallOutcome
 
+from .answer_calls import AnswerCalls
 from .note_reader import NoteReader, notes_text
 from .task_model import TaskModel
-from .task_tools import TaskTools, toolset_of
+from .task_tools import TaskTools, actions_among, toolset_of
 
 
 async def work(
@@ -31,6 +32,7 @@ async def work(
         NoAnswer: If a limit is reached, no endpoint answers, or the model does not correct an invalid answer.
         NotRecorded: If a rehearsal has no answer.
     """
+    answers = AnswerCalls(mind, reader, actions_among(tools))
     async with AsyncExitStack() as connections:
         agent: Agent[None, Any] = Agent(
             # A call for each note, or a note would fail a node that has used its last call for its answer.
@@ -39,17 +41,19 @@ async def work(
             output_type=_output_type(mind, question.form, has_tools=bool(tools)),
             instructions=question.instructions,
             retries=mind.retries,
-            toolsets=[TaskTools(toolset_of(tools), mind)] if tools else [],
+            toolsets=[TaskTools(toolset_of(tools), answers)] if tools else [],
         )
         try:
-            return await _converse(agent, question.prompt, reader)
+            output = await _converse(agent, question.prompt, reader, answers)
         except UnexpectedModelBehavior as error:
             cause = error.message.partition(". Consider raising")[0]  # that advice names options of pydantic-ai
             text = f"{name} gave no valid answer: {cause}; raise retries, or use a stronger model"
             raise NoAnswer(CallOutcome.MALFORMED, text) from error
+    answers.warn_of_failed_tools()
+    return output
 
 
-async def _converse(agent: Agent[None, Any], prompt: str, reader: NoteReader) -> Any:
+async def _converse(agent: Agent[None, Any], prompt: str, reader: NoteReader, answers: AnswerCalls) -> Any:
     """Look at the notes before each request and after each answer, and go on until an answer has followed them all."""
     history: list[ModelMessage] = []
     while True:
@@ -58,6 +62,8 @@ async def _converse(agent: Agent[None, Any], prompt: str, reader: NoteReader) ->
             while not agent.is_end_node(node):
                 if agent.is_model_request_node(node) and (notes := reader.look()):
                     node.request.parts = [*node.request.parts, UserPromptPart(notes_text(notes))]
+                if agent.is_call_tools_node(node):
+                    answers.expect(node.model_response.tool_calls)
                 node = await run.next(node)
         assert run.result is not None
         if not (notes := reader.look()):

@@ -45,7 +45,7 @@ from hexdag_lab.core.machine.steps import shown_data
 from hexdag_lab.core.machine.studies import opening as study_opening
 from hexdag_lab.core.proposals.goal_check import GoalCheck
 from hexdag_lab.core.proposals.proposal import Check, Effect, Judgement, Proposal, ProposalState, Request, Tally
-from hexdag_lab.core.proposals.tool_call import CALL_FAILED, EARLIER_NO, NEW_MESSAGE, caller_in
+from hexdag_lab.core.proposals.tool_call import CALL_FAILED, CALL_NOT_RUN, EARLIER_NO, NEW_MESSAGE, caller_in
 from hexdag_lab.core.runs.budget import Budget
 from hexdag_lab.core.runs.items import Items
 from hexdag_lab.core.runs.run import SETTLED, NodeRecord, NodeState, RunStatus, Tried
@@ -471,6 +471,8 @@ class ProposalView:
             why += f"; {EARLIER_NO.lower()}: {call.earlier_no}"
         if self._proposal.call_error:
             why += f"; {CALL_FAILED.lower()}: {self._proposal.call_error}"
+        if self._proposal.why_not_run:
+            why += f"; {CALL_NOT_RUN.lower()}: {self._proposal.why_not_run}"
         by = caller_in(self.proposer, [self.speaker or ""])
         return safe_line(f"<Proposal {self.id} by {by}: {self.state}, {self.summary}{why}>")
 

@@ -22,7 +22,14 @@ from hexdag_lab.core.machine.steps.noes import no_since_request
 from hexdag_lab.core.machine.steps.shown_data import notes_on_changes
 from hexdag_lab.core.proposals.corrections import editable_arguments
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
-from hexdag_lab.core.proposals.tool_call import CALL_FAILED, EARLIER_NO, NEW_MESSAGE, ProposedCall, caller_in
+from hexdag_lab.core.proposals.tool_call import (
+    CALL_FAILED,
+    CALL_NOT_RUN,
+    EARLIER_NO,
+    NEW_MESSAGE,
+    ProposedCall,
+    caller_in,
+)
 from hexdag_lab.core.votes.ballot import OBJECTIONS
 from hexdag_lab.core.votes.policies.people import OwnerDecides, deadline_of
 from hexdag_lab.core.votes.policies.presets import solo
@@ -208,7 +215,7 @@ def call_row(state: RunState, proposal: Proposal, viewer: str, read: Read = read
         "done_before": [visible(line) for line in call.done_before],
         "votes": votes,
         "status": _outcome(proposal) if proposal.terminal else _wait(state, proposal, viewer, influence),
-        "has_failed": bool(proposal.call_error),
+        "has_failed": bool(proposal.call_error or proposal.why_not_run),
         "deadline": None if electorate is None or proposal.terminal else deadline_of(policy, electorate),
         "barred": _barred(state, proposal, viewer),
         "has_voted": viewer in proposal.cast(),
@@ -265,6 +272,8 @@ def _outcome(proposal: Proposal) -> str:
     if proposal.was_done:
         return clean(f"Marked as done by {proposal.decided_by}", MAX_REASON)
     failure = f". {CALL_FAILED}: {proposal.call_error}" if proposal.call_error else ""
+    if proposal.why_not_run:
+        failure = f". {CALL_NOT_RUN}: {proposal.why_not_run}"
     if proposal.correction is not None:
         return clean(f"Corrected and approved by {proposal.correction.by}{failure}", MAX_REASON)
     if proposal.state is ProposalState.APPLIED:

@@ -125,6 +125,9 @@ class AttemptWaits:
         self._announced = self._take_ready() + new
         if self.why_stopped:
             self._decide_all(StepGrant("stop", why=self.why_stopped))
+        for handle in self._announced:
+            if handle.turn is not None and (turn := handle.turn()) != handle.intent.turn:
+                handle.intent = replace(handle.intent, turn=turn)
         self.look()
         waiting = (id_ for id_, handle in self.parked.items() if handle.waits_for == "people")
         report = StepReport(
@@ -147,7 +150,7 @@ class AttemptWaits:
         return replace(report, is_idle=True) if self.is_idle else report
 
     def _take_ready(self) -> list[StepHandle]:
-        ready = list(self._held.values())
+        ready = [handle for handle in self._held.values() if self.why_stopped or not _is_early(handle)]
         for handle in self._woken.values():
             listener = handle.tracker.root.listener
             if listener is None or listener.may_go_on():
@@ -233,6 +236,11 @@ class AttemptWaits:
         if is_idle != self.is_idle and not self.why_stopped:
             self.is_idle = is_idle
             self.on_idle(is_idle)
+
+
+def _is_early(handle: StepHandle) -> bool:
+    """Whether an approved call waits for an earlier action, so that the lab would only hold it back again."""
+    return handle.turn is not None and handle.turn() == "early"
 
 
 def _release_tools(news: Sequence[object], why_not: str) -> None:

@@ -32,6 +32,7 @@ from hexdag_lab.worker.reporter.waits import ToolEnded
 
 from .arguments import digest_of, text_of
 from .bound_call import SELF, BoundCall
+from .call_order import CallSkipped, turn_in
 from .corrections import UnfitCorrection, corrected_result, corrected_values, editable_schemas
 from .failed_actions import after_repeat, warn_of_accepted_writes, warn_of_flagged_repeat, with_doubt, with_refusal
 from .injected import InjectedData, answer_present_call, read_injected
@@ -75,6 +76,7 @@ class Invocation:
         self._arguments, self._is_cut = text_of(self._identity.shown, self._attempt.secrets)
         self._injections = call.injections()
         self._injected = self._read_injected()
+        self._turn = turn_in(scope)
         self._change = _ArgumentsChanged()  # why it is announced in place of an approved call
         self._snapshot = ArgumentSnapshot(call.own_arguments() if self._is_action else {}, self._identity.arguments)
 
@@ -104,12 +106,19 @@ class Invocation:
         raise AssertionError("a sync tool has awaited")
 
     async def run(self) -> ToolEnding:
-        calls = self._scope.calls
+        calls, turn = self._scope.calls, self._turn
+        if turn is not None:
+            await turn.wait_to_begin(self._wait)
         if calls is None:  # a sandbox
+            if turn is not None:
+                turn.begin(is_action=self._is_action)
+                await turn.wait_for_actions(self._wait)
             return await (self._in_sandbox() if self._is_action else self._ending_of(self._call.run))
         calls.attempt.may_have_acted = True
         identity = self._identity.identity
         number = calls.take_count(identity, partial(step_key, identity))
+        if turn is not None:
+            turn.begin(is_action=self._is_action)
         try:
             ending = await self._until_decided(calls, number)
         except _ArgumentsChanged as change:
@@ -117,6 +126,8 @@ class Invocation:
             renewed = type(self)(self._call, self._scope, is_async=self._is_async)
             renewed._change = change
             return await renewed.run()
+        except CallSkipped:  # its `CallOrder` frees the count
+            raise
         except BaseException:  # it has no outcome, so the caller's next try is the same call
             calls.free_count(identity, number)
             raise
@@ -128,36 +139,44 @@ class Invocation:
         """Announces the call and does as the lab answers, until it has been run, replayed or rejected."""
         runs, is_unreadable = 0, False
         while True:
-            handle = self._announce(calls, number, is_unreadable=is_unreadable)
+            needs_vote = self._needs_vote()
+            if self._turn is not None and not needs_vote:
+                await self._turn.wait_for_actions(self._wait)
+            handle = self._announce(calls, number, needs_vote=needs_vote, is_unreadable=is_unreadable)
             grant = await self._grant_for(handle)
             if grant.kind == "run":
                 runs += 1
                 warn_of_flagged_repeat(self._scope, self._name, self._identity.digest)
                 ending, outcome = await self._run_once(calls, handle, grant, is_first_run=runs == 1)
-                self._note_flag(outcome)
+                self._note_outcome(outcome)
                 if outcome.state != "unknown":
                     return self._for_caller(ending, grant.correction)
                 if self._call.options.idempotent and runs == MAX_RUNS:
                     ending.result()
                 continue
             self._scope.close(handle)
+            if grant.kind == "skip":
+                raise CallSkipped(grant.why)
             if grant.outcome is None:
                 return await self._dry_run()
             if grant.outcome.state == "rejected":
+                self._note_outcome(grant.outcome)
                 return await self._rejection(grant.outcome.error)
             with made_of(self._attempt.classes):
                 recorded = ending_of(grant.outcome, calls.attempt.link.fetch)
             if grant.why:
                 self._attempt.warn_once(grant.why)
             if recorded is not None:
-                self._note_flag(grant.outcome)
+                self._note_outcome(grant.outcome, is_replay=True)
                 answer_present_call(recorded.value, self._injections)
                 # After "it was done", the result is a text, which the caller of an MCP client could not read.
                 recorded = recorded._replace(value=self._call.as_result(recorded.value))
                 return self._for_caller(recorded, grant.correction)
             is_unreadable = True
 
-    def _note_flag(self, outcome: StepOutcome) -> None:
+    def _note_outcome(self, outcome: StepOutcome, *, is_replay: bool = False) -> None:
+        if self._turn is not None:
+            self._turn.outcome, self._turn.is_replay = outcome, is_replay
         if not outcome.is_flagged or self._call.options.idempotent:
             return
         scope: StepScope | None = self._scope
@@ -192,12 +211,16 @@ class Invocation:
             return place.lease > 1
         return self._attempt.task.steps is not None
 
-    def _announce(self, calls: CallScope, number: int, *, is_unreadable: bool) -> StepHandle:
+    def _needs_vote(self) -> bool:
         needs_vote = self._call.needs_vote(self._attempt.log, self._attempt.warn_once)
-        needs_vote |= bool(self._change.unfit_correction or self._change.changed_fields)
+        return needs_vote or bool(self._change.unfit_correction or self._change.changed_fields)
+
+    def _announce(self, calls: CallScope, number: int, *, needs_vote: bool, is_unreadable: bool) -> StepHandle:
         is_shown = needs_vote or calls.attempt.settings.models.text
         is_for_voters = needs_vote or (self._is_action and self._is_further_pass(calls.place))
-        return self._scope.announce(
+        turn = self._turn
+        announce = self._scope.announce if turn is None else turn.announce
+        return announce(
             kind=self._kind(),
             name=self._name,
             key=step_key(self._identity.identity, number),

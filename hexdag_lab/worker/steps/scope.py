@@ -17,7 +17,7 @@ from hexdag_lab.core.base.errors import NoRetry, NotAllowed
 from hexdag_lab.core.base.safe_text import safe
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.question import Ask, Question
-from hexdag_lab.core.runs.steps import EarlierSteps, StepGrant, StepIntent, StepOutcome
+from hexdag_lab.core.runs.steps import EarlierSteps, StepGrant, StepIntent, StepOutcome, TurnState
 from hexdag_lab.core.runs.surroundings import RunNotice
 from hexdag_lab.model_calls.exchange import wait
 from hexdag_lab.model_calls.receipts import speaker_for_journal
@@ -371,14 +371,16 @@ class StepScope:
 
     # -- steps
 
-    def announce(self, *, withheld: str = "", **fields: Any) -> StepHandle:
+    def announce(self, *, withheld: str = "", turn: Callable[[], TurnState] | None = None, **fields: Any) -> StepHandle:
         """Announce a step. `withheld` are arguments that are sent only if people have to read them."""
         calls = self.calls
         assert calls is not None
         assert calls.place is not None
         speaker = speaker_for_journal(current_speaker(calls.askers.get(fields["name"], ())))
         intent = StepIntent(new_id(16), calls.place, is_private=self.attempt.is_private, speaker=speaker, **fields)
-        handle = StepHandle(calls, intent, Decision(calls.attempt.link.wait_in_place), withheld or intent.arguments)
+        handle = StepHandle(
+            calls, intent, Decision(calls.attempt.link.wait_in_place), withheld or intent.arguments, turn
+        )
         self._send(handle)
         return handle
 

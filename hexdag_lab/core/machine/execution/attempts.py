@@ -317,6 +317,8 @@ def task_of(state: RunState, name: str) -> Task:
         each=map_instructions,
         timeout=timeout,
         failure=record.rescue,  # if set, the node's `on_error` runs instead of its function
+        retries_left=max(spec.retries - record.failures, 0),
+        retry_on=spec.retry_on,
         durable=durable,  # whether the result is stored
         calls=_call_settings(state),
         dry_run=state.dry_run,

@@ -9,6 +9,7 @@ StepEvent = (
     ev.StepReached
     | ev.StepEnded
     | ev.StepsDropped
+    | ev.CallSkipped
     | ev.StepsRepeated
     | ev.ActionsInherited
     | ev.ActionsReleased
@@ -38,12 +39,19 @@ def about_step(event: StepEvent) -> str:
             return f"{event.node} does not know whether {event.tool} was done: {event.outcome.fault}"
         case ev.StepsDropped():
             return f"{event.node} has withdrawn {counted(len(event.steps), 'step')}: {event.why}"
+        case ev.CallSkipped():
+            return f"{event.node} does not run {event.tool}, because {event.why}"
         case ev.ActionsReleased():
             return f"{event.by} lets {event.node} act, although it may repeat earlier work"
         case ev.KeysRenamed() if event.by:
             return f"{event.by} says that the new keys of {event.node} are earlier items, renamed"
         case ev.CasesMatched():
             return f"{event.by} says that {event.node} has the same cases, so equal calls are replayed"
+    return _about_wait(event)
+
+
+def _about_wait(event: StepEvent) -> str:
+    match event:
         case ev.NodeParked() if event.gave_up:
             return f"{event.node} has given up its attempt, because {event.gave_up}; its requests stay open"
         case ev.NodeParked() if event.in_action:

@@ -13,6 +13,7 @@ from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.execution.readiness import recount_upstreams, with_downs
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.steps.evolve_restarts import only_noted, restart_kinds
+from hexdag_lab.core.machine.steps.kept_answers import keeps_answer_at_restart
 from hexdag_lab.core.runs.notes import Looks, NodeNotes
 from hexdag_lab.core.runs.run import NodeState
 
@@ -27,10 +28,15 @@ def _notes_read(state: RunState, e: ev.NotesRead) -> RunState:
     return _with_notes(state, e.node, notes.with_looks(e.scope, looks.after(e.look, e.count, e.next_step)))
 
 
+def _for_restart(notes: NodeNotes, before: RunState, node: str) -> NodeNotes:
+    """Return the record for a node that starts again to read a note."""
+    return notes.after_last_look() if keeps_answer_at_restart(before, node) else notes.before_last_look()
+
+
 def _note_missed(state: RunState, e: ev.NoteMissed) -> RunState:
     """The checkpoint goes too, because it may lie after the last look."""
     old = state.nodes[e.node]
-    notes = old.notes.before_last_look()
+    notes = _for_restart(old.notes, state, e.node)
     rec = old._replace(state=NodeState.WAITING, submitted=False, why=e.why, saved=None, waits_for="", notes=notes)
     state = state._replace(nodes=state.nodes.set(e.node, rec), outstanding=state.outstanding - old.submitted)
     return recount_upstreams(state, with_downs(state.dag, [e.node]))
@@ -60,6 +66,17 @@ def _node_checkpointed(before: RunState, state: RunState, e: ev.NodeCheckpointed
     return _with_notes(state, e.node, notes.with_looks("", notes.own._replace(saved=notes.own.reached)))
 
 
+def _call_skipped(before: RunState, state: RunState, e: ev.CallSkipped) -> RunState:
+    """The next look has to get the note, even if an attempt with other answers of the model has come further."""
+    if e.cause != "note":
+        return state
+    notes = state.nodes[e.node].notes
+    looks = notes.own
+    if looks.count_at(looks.reached) > looks.read:  # a replay, in which it does
+        return state
+    return _with_notes(state, e.node, notes.with_looks("", looks.first(looks.reached)._replace(reached=looks.reached)))
+
+
 def _node_reused(before: RunState, state: RunState, e: ev.NodeReused) -> RunState:
     notes = state.nodes[e.node].notes
     return _with_notes(state, e.node, NodeNotes(notes.given)) if notes.looks else state
@@ -74,7 +91,7 @@ def _version_committed(before: RunState, state: RunState, e: ev.VersionCommitted
     for node in noted:
         old = before.nodes[node]
         rec = state.nodes[node]
-        rec = rec._replace(notes=rec.notes.before_last_look(), decisions=old.decisions, sees=old.sees)
+        rec = rec._replace(notes=_for_restart(rec.notes, before, node), decisions=old.decisions, sees=old.sees)
         state = state._replace(nodes=state.nodes.set(node, rec))
     _, retries = restart_kinds(before, e)
     for node in {*e.restarted, *e.rerun, *change.changed} - retries - noted:
@@ -101,6 +118,7 @@ NOTE_FOLLOW_UPS: dict[type, Callable[[RunState, RunState, Any], RunState]] = {
     ev.RunStarted: _run_started,
     ev.NodeStarted: _node_started,
     ev.NodeCheckpointed: _node_checkpointed,
+    ev.CallSkipped: _call_skipped,
     ev.NodeReused: _node_reused,
     ev.VersionCommitted: _version_committed,
 }

@@ -46,7 +46,14 @@ class AnnouncedStep(ABC):
     def record(self, state: StepState, **fields: Any) -> StepGrant:
         """Journal what the step does, and return the grant for that."""
         intent = replace(
-            self.intent, gone_items=(), renames=(), is_quiet=False, editable="", has_edited=False, unfit_correction=""
+            self.intent,
+            gone_items=(),
+            renames=(),
+            is_quiet=False,
+            editable="",
+            has_edited=False,
+            unfit_correction="",
+            turn="",
         )
         version = version_at(self.step.state, intent.place)
         replaced = self.current.request(intent.key)
@@ -116,12 +123,12 @@ def withdraw_unawaited(step: Step, ids: Iterable[str]) -> None:
             end(step, ev.ProposalWithdrawn, id_, "a newer step has replaced its call", MOVED)
 
 
-def drop(step: Step, node: str, entries: Sequence[StepEntry], why: str) -> None:
+def drop(step: Step, node: str, entries: Sequence[StepEntry], why: str, *, is_skipped: bool = False) -> None:
     """Give up some steps of a node. Their questions are closed by that, and their proposals are withdrawn."""
     if not entries:
         return
     ids = tuple(entry.id for entry in entries)
-    step.emit(ev.StepsDropped, node=node, version=step.state.version, steps=ids, why=why)
+    step.emit(ev.StepsDropped, node=node, version=step.state.version, steps=ids, why=why, is_skipped=is_skipped)
     for entry in entries:
         if entry.request in step.state.open:
             end(step, ev.ProposalWithdrawn, entry.request, why, MOVED)

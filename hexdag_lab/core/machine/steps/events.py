@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from hexdag_lab.core.base.codec import record
 from hexdag_lab.core.machine.event import Event
-from hexdag_lab.core.runs.steps import StepIntent, StepOutcome, StepPlace
+from hexdag_lab.core.runs.steps import SkipCause, StepIntent, StepOutcome, StepPlace
 
 from .record import StepEntry, StepState
 
@@ -62,11 +62,27 @@ class StepsRepeated(Event):
 
 @record
 class StepsDropped(Event):
-    """Some steps were given up before anything ran. Their requests are withdrawn."""
+    """Some steps were given up before anything ran. Their requests are withdrawn.
+
+    If that `is_skipped`, no later attempt takes them up, so a call that was approved says that it has not run."""
 
     node: str
     version: int
     steps: tuple[str, ...]
+    why: str
+    is_skipped: bool = False
+
+
+@record
+class CallSkipped(Event):
+    """A call that the model of an `LLMAgent` has asked for does not begin, and the model is told so."""
+
+    node: str
+    version: int
+    place: StepPlace
+    tool: str
+    key: str
+    cause: SkipCause
     why: str
 
 

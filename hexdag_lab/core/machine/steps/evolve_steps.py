@@ -9,6 +9,7 @@ from typing import Any
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.execution.readiness import recount_upstreams, with_downs
 from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import ProposalState
 from hexdag_lab.core.runs.run import SETTLED, NodeState
 from hexdag_lab.core.runs.steps import StepOutcome
 
@@ -262,6 +263,23 @@ def _drop(state: RunState, ids: Iterable[str]) -> RunState:
     return state._replace(steps=steps)
 
 
+def _steps_dropped(state: RunState, e: ev.StepsDropped) -> RunState:
+    for id_ in e.steps if e.is_skipped else ():
+        vote = state.proposals[state.steps.entries[id_].request]
+        if vote.state is ProposalState.APPLIED:  # an open one is withdrawn, which says as much
+            state = state._replace(proposals=state.proposals.set(vote.id, replace(vote, why_not_run=e.why)))
+    return _drop(state, e.steps)
+
+
+def _call_skipped(state: RunState, e: ev.CallSkipped) -> RunState:
+    steps = note_marked(state.steps, e.node, e.tool)  # or a tool that has taken no step would pass for unmarked
+    if e.cause == "failure":
+        scope = steps.scope(e.node, e.place.scope)
+        skipped = scope.skipped.updated({scope.name_of_call(e.key): scope.stamp})
+        steps = steps.with_scope(e.node, e.place.scope, scope._replace(skipped=skipped))
+    return state._replace(steps=steps)
+
+
 def _actions_released(state: RunState, e: ev.ActionsReleased) -> RunState:
     released = state.steps.of_node(e.node).released.union(e.released)
     return state._replace(steps=state.steps.with_node(e.node, released=released))
@@ -311,7 +329,8 @@ def without_ended_waits(state: RunState) -> RunState:
 STEPS: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.StepReached: _step_reached,
     ev.StepEnded: _step_ended,
-    ev.StepsDropped: lambda state, e: _drop(state, e.steps),
+    ev.StepsDropped: _steps_dropped,
+    ev.CallSkipped: _call_skipped,
     ev.ActionsInherited: _actions_inherited,
     ev.ActionsReleased: _actions_released,
     ev.NodeParked: _node_parked,

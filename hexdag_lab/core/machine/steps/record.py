@@ -216,6 +216,7 @@ class ScopeRecord(NamedTuple):
         passed_over: The keys of the actions that were taken as done, or superseded with no call in their place.
         arrivals: By key, for the steps that ran side by side. They follow from the events, also in old journals.
         votes: By the digest of a call, the steps in all passes that have waited for a vote on it, or used one.
+        skipped: By `name_of_call`, the stamps of the calls that were not run because an action before them had failed.
     """
 
     item: Any = None
@@ -235,6 +236,11 @@ class ScopeRecord(NamedTuple):
     content: str = ""
     arrivals: LayeredMap[Arrival] = LayeredMap({})
     votes: LayeredMap[tuple[str, ...]] = LayeredMap({})
+    skipped: FrozenDict[RestartCounts] = FrozenDict()
+
+    def name_of_call(self, key: str) -> str:
+        """Identify a call by its key, and by the model's latest answer, which has asked for it among others."""
+        return f"{self.progress.asked_by} {key}"
 
     def after_result(self, key: str, at: float, seconds: float, *, has_rivals: bool) -> ScopeRecord:
         """A step has got a new result, after it has worked for some `seconds`. `has_rivals`: others are under way."""

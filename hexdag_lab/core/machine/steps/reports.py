@@ -22,6 +22,7 @@ from .planned_calls import DryRunCall
 from .receives import AnnouncedReceive
 from .renamed_keys import AnnouncedKey
 from .replies import reply_to_report
+from .skipped_calls import skip_if_outdated
 from .tool_calls import AnnouncedCall
 from .whole_numbers import match_whole_numbers
 
@@ -118,6 +119,8 @@ def decide_step(step: Step, node: str, intent: StepIntent, worker: str) -> StepG
     """Decide a step of the current attempt, or of the current lease of a case."""
     if intent.kind == "look":
         return decide_look(step, node, intent)
+    if (skip := skip_if_outdated(step, node, intent)) is not None:
+        return skip
     known = step.state.steps.entries.get(intent.id)
     if known is not None and known.state != "waiting":
         return grant_for(step.state, known)

@@ -297,6 +297,8 @@ class AnnouncedCall(AnnouncedStep):
     def _run(self, call: str, **fields: object) -> StepGrant:
         if self.may_only_replay:
             return ONLY_REPLAY
+        if self.intent.turn == "early":  # it waits unbegun, so that a crash leaves no doubt, and a note can stop it
+            return AGAIN
         self._drop_old_request()
         return self.record("running", call=call, **fields)
 

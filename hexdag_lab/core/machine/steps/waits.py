@@ -20,10 +20,12 @@ from hexdag_lab.core.runs.worker import WorkerState
 
 from . import announced as announced_steps
 from .evolve_steps import has_ended
+from .kept_answers import keeps_answer
 from .passes import has_caller, restart_ahead
 from .record import StepEntry
 from .replay_rules import RULES, UNCHANGED
 from .replies import ROUTINE
+from .skipped_calls import withdraw_unused
 
 _DECISIONS = (ev.ProposalApplied, ev.ProposalRejected, ev.ProposalExpired, ev.ProposalWithdrawn, ev.ProposalSuperseded)
 
@@ -79,11 +81,15 @@ def _follow_cases(step: Step) -> None:
 
 
 def _restart_noted(step: Step) -> None:
-    """Restarts the nodes that wait for a person and have missed a note, or a yes would go to an outdated request."""
+    """Restarts the nodes that wait for a person and have missed a note, or a yes would go to an outdated request.
+
+    An `LLMAgent` that has begun an action goes on instead, without the calls that wait for a vote."""
     if step.state.waiters and any(isinstance(event, ev.VersionCommitted | ev.NodeSuspended) for event in step.events):
         for question in step.state.open_questions():  # some have ended their attempts
             rec = step.record(question.node)
-            if rec is not None and rec.waits_for == question.id and has_missed_note(step.state, question.node):
+            if rec is None or rec.waits_for != question.id or keeps_answer(step.state, question.node):
+                continue
+            if has_missed_note(step.state, question.node):
                 start_again(step, question.node, "it was waiting for a person")
     steps = step.state.steps
     if not (step.events and steps.node_waits):
@@ -91,13 +97,23 @@ def _restart_noted(step: Step) -> None:
     for node in sorted({steps.entries[id_].node for id_ in steps.node_waits}):
         if has_ended(step.state, node) or not has_missed_note(step.state, node):
             continue
-        if node in steps.running.values():  # that action would be left half done
-            continue
         rec = step.state.nodes[node]
         waiting = steps.waiting_in(node)
-        if any(entry.pass_id[:2] == (rec.fence, rec.repeats) for entry in waiting):  # or it is still replaying
+        if not any(entry.pass_id[:2] == (rec.fence, rec.repeats) for entry in waiting):  # it is still replaying
+            continue
+        if keeps_answer(step.state, node):
+            _skip_waiting_calls(step, node)
+        elif node not in steps.running.values():  # that action would be left half done
             start_again(step, node, "it was waiting for a person")
-            announced_steps.drop(step, node, waiting, f"{node} starts again to read a note")
+            is_of_agent = all(entry.intent.looks and entry.request in step.state.proposals for entry in waiting)
+            announced_steps.drop(step, node, waiting, f"{node} starts again to read a note", is_skipped=is_of_agent)
+
+
+def _skip_waiting_calls(step: Step, node: str) -> None:
+    """Withdraws the requests at once, as no worker may be there. Each call is skipped when it is announced again."""
+    own = [entry for entry in step.state.steps.waiting_in(node) if entry.intent.looks]
+    if withdrawn := withdraw_unused(step, node, own, "note"):
+        wake(step, node, Wake(tuple(entry.id for entry in withdrawn)))
 
 
 def _drop_unusable(step: Step, node: str) -> None:

@@ -1,0 +1,142 @@
+"""`AnswerCalls`: runs the calls of each answer of a model in their order, and decides what becomes of their errors.
+
+The model reads the error of a read-only call, and goes on. Any other error fails the node, but only after the running
+calls have ended, and after a last look at the notes. If that look gets a note, the model reads the error with it. So
+a task that fails and then gets a note goes on from its error, and knows all that it has done.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import deque
+from collections.abc import Awaitable, Callable, Sequence
+from typing import Any
+
+from pydantic_ai import ApprovalRequired, CallDeferred, ModelRetry, RunContext, ToolReturn
+from pydantic_ai.messages import ToolCallPart
+
+from hexdag_lab.agents.model_config import Mind
+from hexdag_lab.agents.whole_inputs import WholeInputs
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.secrets import HIDDEN
+from hexdag_lab.core.runs.run import is_final
+from hexdag_lab.model_calls.exchange import wait_async
+from hexdag_lab.worker.failures import failure_of
+from hexdag_lab.worker.steps.call_order import CallOrder, CallSkipped, Turn
+from hexdag_lab.worker.steps.outcomes import error_line
+from hexdag_lab.worker.steps.scope import StepScope, current_scope
+
+from .note_reader import NoteReader
+from .tool_results import result_for_model
+
+
+class AnswerCalls:
+    """The calls of one task. `actions` are the names of the tools that may act."""
+
+    def __init__(self, mind: Mind, reader: NoteReader, actions: frozenset[str]) -> None:
+        self._mind, self._reader, self._actions = mind, reader, actions
+        self._scope = current_scope()  # None if the agent is called by hand
+        self._order: CallOrder | None = None
+        self._expected = deque[ToolCallPart]()
+        self._errors: dict[str, str] = {}  # the latest of each read-only tool
+        self._succeeded = set[str]()
+
+    def expect(self, calls: Sequence[ToolCallPart]) -> None:
+        """The model has answered with these calls."""
+        if self._order is not None:
+            self._order.close()
+        self._order = None if self._scope is None else CallOrder(self._scope, self._reader.looks)
+        self._expected = deque(calls)
+
+    async def run(self, name: str, call: Callable[[], Awaitable[Any]], ctx: RunContext[None]) -> ToolReturn | str:
+        """Make one of those calls, and return what the model reads of it. Raises what is to fail the node."""
+        if self._order is None:
+            return result_for_model(name, await call(), self._mind)
+        turn = self._turn_for(self._order, ctx.tool_call_id)
+        with turn.taken():
+            try:
+                result = await call()
+                self._succeeded.add(name)
+                return result_for_model(name, result, self._mind, is_read_only=turn.is_action is False)
+            except CallSkipped as skip:
+                turn.is_skipped = True
+                return str(skip)
+            except Exception as error:
+                line = _error_line(error, turn)
+                if turn.is_action is False:
+                    self._errors[name] = line
+                if _is_for_framework(error, ctx):
+                    if isinstance(error, ModelRetry) and HIDDEN in line:  # the error itself has the key
+                        raise ModelRetry(line) from None
+                    raise
+                if _fails_node(error, turn) and not await self._gets_note(turn):
+                    raise
+                return _error_text(name, line, turn)
+
+    def warn_of_failed_tools(self) -> None:
+        """A model that could not look something up may have made it up, and the node succeeds all the same."""
+        if self._scope is None:
+            return
+        for name in sorted(self._errors.keys() - self._succeeded):
+            problem = f"{self._scope.label} has a result, but each of its calls of {name} has raised"
+            fix = "Check that result, or raise hx.NoRetry in the tool to fail the task"
+            self._scope.warn(f"{problem}, the last with {self._errors[name]}. {fix}", topic=f"failed at {name}")
+
+    def _turn_for(self, order: CallOrder, call_id: str | None) -> Turn:
+        """pydantic-ai starts the calls in their order, and leaves out those whose arguments are invalid."""
+        while self._expected and (call := self._expected.popleft()).tool_call_id != call_id:
+            if call.tool_name in self._actions:
+                order.add_invalid_action()
+        return order.add()
+
+    async def _gets_note(self, failed: Turn) -> bool:
+        """End the answer, and look at the notes. To cancel an action that runs would leave its outcome unknown."""
+        order = failed.order
+        order.halt()
+        failed.end()
+        await asyncio.sleep(0)  # an error may come before the later calls have started
+        for turn in order.turns:
+            await wait_async(turn.ended)
+        return bool(self._reader.look_ahead())
+
+
+def _is_for_framework(error: Exception, ctx: RunContext[None]) -> bool:
+    """Whether pydantic-ai goes on after an error. MCP servers' errors come as `ModelRetry`, of which it allows few."""
+    if isinstance(error, ModelRetry):
+        return not ctx.last_attempt
+    # `ToolFailed` is known by its name, since our oldest pydantic-ai may lack it.
+    return isinstance(error, ApprovalRequired | CallDeferred) or type(error).__name__ == "ToolFailed"
+
+
+def _fails_node(error: Exception, turn: Turn) -> bool:
+    if turn.is_action is not False or turn.has_result or isinstance(error, HexdagError):
+        return True
+    # A retry would not mend a replayed error, and the conversation has to go on as it did.
+    return not turn.is_replay and _would_be_retried(error, turn.order.scope)
+
+
+def _would_be_retried(error: Exception, scope: StepScope) -> bool:
+    task = scope.attempt.task
+    retries_left, retry_on = task.retries_left, task.retry_on
+    if task.each is not None:
+        failures = 0 if scope.calls is None else scope.calls.failures
+        retries_left, retry_on = task.each.retries - failures, task.each.retry_on
+    return retries_left > 0 and not is_final(failure_of(error), retry_on)
+
+
+def _error_line(error: Exception, turn: Turn) -> str:
+    """The journal's line, if it has one. A replayed exception has stars for its keys, and would read otherwise."""
+    outcome = turn.outcome
+    if outcome is not None and outcome.state == "raised" and outcome.value is not None:
+        return outcome.error
+    return error_line(error)
+
+
+def _error_text(name: str, line: str, turn: Turn) -> str:
+    """Return what the model reads of an error. It is marked as data, because it may quote a stranger's page."""
+    heading = "This call has failed."
+    if turn.has_result:
+        heading = "This call has run, but its result cannot be shown."
+    elif turn.outcome is not None and turn.outcome.doubt:
+        heading = "This call has failed, but it may have acted all the same."
+    return f"{heading}\n{WholeInputs({name: line}).text}"
