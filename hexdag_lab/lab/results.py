@@ -23,6 +23,7 @@ from hexdag_lab.core.base.wording import counted, first_few
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.execution.lost_results import lost
 from hexdag_lab.core.machine.execution.pruning import is_pruned
+from hexdag_lab.core.machine.explain.forgotten_actions import action_warnings
 from hexdag_lab.core.machine.explain.goal import unmet_goal
 from hexdag_lab.core.machine.explain.lost_notes import lost_note_warnings
 from hexdag_lab.core.machine.explain.notes import unread_notes
@@ -147,6 +148,7 @@ def results_or_raise(connection: Connection, view: RunView) -> dict[str, Any]:
     """
     _warn_of_loose_ends(view)
     _warn_once(connection, view, lost_note_warnings(view.state))
+    _warn_once(connection, view, action_warnings(view.state))
     # A run whose nodes all have results may still be active, because a proposal waits for its vote.
     has_succeeded = view.status is RunStatus.SUCCEEDED or has_all_results(view.state)
     if not has_succeeded:

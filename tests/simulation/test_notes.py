@@ -1,7 +1,8 @@
 """Worlds in which the owner sends notes to nodes that act, under crashes, kills, retries and edits.
 
 A note is read by the attempt whose result counts, or is reported as not read. No model call is paid twice because of
-one. The world's own ledger checks that no action runs twice.
+one. Each action that had begun when a note started its node again is known to the attempt whose result counts, or a
+warning names it. The world's own ledger checks that no action runs twice.
 """
 
 from __future__ import annotations
@@ -16,9 +17,10 @@ from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.evolve import evolve
 from hexdag_lab.core.machine.execution import attempts
+from hexdag_lab.core.machine.explain import forgotten_actions
 from hexdag_lab.core.machine.explain.notes import status_of_note
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.machine.steps import evolve_restarts
+from hexdag_lab.core.machine.steps import evolve_restarts, note_restarts
 from hexdag_lab.core.runs.steps import StepIntent
 from hexdag_lab.lab.notes import with_note
 from hexdag_lab.testing.crowd import OWNER
@@ -32,11 +34,37 @@ NOTES = 12
 
 
 class LookingPass(SimPass):
-    """It looks before each model call and at its end, and its prompts have all that it has read."""
+    """It looks before each model call and at its end, and its prompts have all that it has read.
+
+    Each odd note tells it to take no further action."""
 
     def __init__(self, *args):
         super().__init__(*args)
         self.looks = []
+        self.actions = {}  #: by their keys, the tools of those that it has begun, or whose outcomes it has got
+        self.reached = set()  #: the keys of those, and of the actions that have raised
+        self.failed = set()  #: the keys of those whose error is replayed, as after a person's "it failed"
+
+    def _act(self, action):
+        if not any(int(note[-1]) % 2 for notes in self.looks[-1:] for note in notes):
+            yield from super()._act(action)
+
+    def _perform(self, action, intent, call):
+        outcome = super()._perform(action, intent, call)
+        self._learn(action, outcome)
+        return outcome
+
+    def _check_replay(self, action, outcome):
+        super()._check_replay(action, outcome)
+        if outcome.state == "raised":
+            self.failed.add(action.key)
+        self._learn(action, outcome)
+
+    def _learn(self, action, outcome):
+        if outcome.state != "rejected":
+            self.reached.add(action.key)
+        if outcome.state in ("done", "unknown"):
+            self.actions[action.key] = action.tool
 
     def look(self):
         grant = yield StepIntent(next(self._ids), self._place, "look", "look", number=len(self.looks))
@@ -56,6 +84,7 @@ class LookingPool(DeskPool):
         customer = Random(str([sha for _, _, sha in attempt.inputs or ()])).choice(CUSTOMERS)
         code = LookingPass(self._desk.ledger, self.home.rng, node, place, customer)
         self.home.looks[node, attempt.task.fence, attempt.run - 1].append(code.looks)
+        self.home.passes[node].append((attempt.task.fence, place.scope, code))
         yield from code.run(lines_of(f"{self._desk.seed}/{node}", self._spec(attempt.task).code.digest.hex()))
         yield from code.look()
         yield self.home.rng.expovariate(0.5)  # a note may come just now
@@ -64,6 +93,7 @@ class LookingPool(DeskPool):
 class NotedWorld(World):
     def __init__(self, seed):
         self.looks = defaultdict(list)  #: what each pass has got, by its node, fence and repeat
+        self.passes = defaultdict(list)  #: by node, the fence, the scope and the code of each pass, in order
         super().__init__(seed, tools=True, maps=seed % 4 == 3, pace=2.0)
         self.chance = Random(f"{seed}/notes")
         for number in range(NOTES):
@@ -75,7 +105,10 @@ class NotedWorld(World):
 
     def _steer(self, id_):
         nodes = self.state.nodes
-        if names := sorted(name for name in nodes if nodes[name].is_under_way) or sorted(nodes):
+        names = sorted(name for name in nodes if nodes[name].is_under_way)
+        if self.chance.random() < 0.5:
+            names = sorted(self.state.steps.actors.keys() & nodes.keys())
+        if names := names or sorted(nodes):
             change = with_note(self.state.dag, self.chance.choice(names), id_)
             self.ask(lambda: ms.Propose(self.now, id_, change, OWNER, id_))
 
@@ -131,11 +164,44 @@ def check_bills(world):
                     assert call.replays or call.step not in answered[node], f"{node} pays twice for {call.step}"
 
 
+def left_out_actions(world):
+    """Yield a state with a node's first outcome since a note, and the tool of each action that it lacks.
+
+    Only the simulated workers say what was begun and what is known. An edit or a rerun may leave actions out too."""
+    first_fences, noted_fences = defaultdict(int), {}
+    for event, state in with_states(world.events):
+        if isinstance(event, ev.NoteMissed):
+            noted_fences[event.node] = state.nodes[event.node].fence
+        elif isinstance(event, ev.VersionCommitted) and event.changeset.noted:
+            noted_fences |= {node: state.nodes[node].fence for node in (*event.restarted, *event.rerun)}
+        elif isinstance(event, ev.VersionCommitted):
+            for node in {*event.restarted, *event.rerun, *event.changeset.touches}.intersection(state.nodes):
+                first_fences[node] = state.nodes[node].fence + 1
+                noted_fences.pop(node, None)
+        elif isinstance(event, ev.NodeSucceeded | ev.NodeFailed) and event.node in noted_fences:
+            passes = world.passes[event.node]
+            last_fence, end_fence = noted_fences.pop(event.node), state.nodes[event.node].fence
+            counted = {scope: code for fence, scope, code in passes if last_fence < fence <= end_fence}
+            for fence, scope, code in passes:
+                if first_fences[event.node] <= fence <= last_fence and scope in counted:
+                    failed = (other.failed for when, at, other in passes if at == scope and fence < when <= end_fence)
+                    lacking = set(code.actions).difference(counted[scope].reached, *failed)
+                    yield from ((state, event.node, code.actions[key]) for key in lacking)
+            first_fences[event.node] = end_fence
+
+
+def check_actions(world):
+    for state, node, tool in left_out_actions(world):
+        warnings = forgotten_actions.action_warnings(state)
+        assert any(f"{node} has ended" in text and tool in text for text in warnings), f"{node} forgets {tool}"
+
+
 def simulate(seed):
     world = NotedWorld(seed)
     world.run()
     check_results(world)
     check_bills(world)
+    check_actions(world)
     return world
 
 
@@ -153,11 +219,13 @@ def test_notes_come_too_late_in_each_way():
     reasons = Counter(event.why for event in events if isinstance(event, ev.NoteMissed))
     assert {"it had ended", "it had failed", "it was waiting for a person"} <= set(reasons)
     assert any(isinstance(event, ev.VersionCommitted) and event.changeset.noted and event.rerun for event in events)
+    assert any(any(left_out_actions(outcome(seed))) for seed in range(20))
 
 
 FAULTS = {
     "a result is taken without its note": (attempts, "has_missed_note", lambda state, node: False, "lacks"),
     "a note counts as a retry": (evolve_restarts, "_without_last_failure", lambda state, node: state, "pays twice"),
+    "no note puts an action at stake": (note_restarts, "actions_at_stake", lambda state, node: (), "forgets"),
 }
 
 

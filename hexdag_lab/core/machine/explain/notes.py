@@ -14,6 +14,7 @@ from hexdag_lab.core.runs.model_calls import FREE, dollars
 from hexdag_lab.core.runs.run import SETTLED, NodeRecord, NodeState
 
 from . import alert as alert_text
+from . import forgotten_actions
 
 MAX_NAMED = 5  #: nodes in a sentence
 MAX_QUOTED = 80  #: characters of a note in a sentence
@@ -117,6 +118,7 @@ def note_alert(state: RunState, proposal: Proposal) -> alert_text.Alert | None:
         details.append("Its first look gets the note, so it may pay for all its model calls again.")
     else:
         details.append("Its finished actions, and the calls before the note, are not repeated.")
+    details += [risk for name in change.noted for risk in forgotten_actions.risks_of_note(state, name)]
     details.append(_cost_of_rerun(state, [*change.noted, *below]))
     return alert_text.Alert(kind="note", tone="warn", headline=headline, details=details)
 

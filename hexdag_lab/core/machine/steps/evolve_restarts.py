@@ -15,6 +15,7 @@ from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.run import NodeState
 
+from . import note_restarts
 from .evolve_steps import drop_waits_of_ended
 from .record import PassProgress
 from .replay_rules import RestartCounts
@@ -54,6 +55,8 @@ def _count_failure(state: RunState, node: str) -> RunState:
 
 def _node_started(before: RunState, state: RunState, e: ev.NodeStarted) -> RunState:
     """Under release 0.6, each start of a node with effects was a rerun, unless it had waited for money."""
+    if state.steps.note_restarts:
+        state = note_restarts.after_start(state, e.node)
     if e.replays or not state.ledger.totals.calls or not state.dag.entries[e.node].spec.effects:
         return state
     account = state.ledger.account(e.node)
@@ -81,6 +84,7 @@ def _node_succeeded(before: RunState, state: RunState, e: ev.NodeSucceeded) -> R
 
 def _version_committed(before: RunState, state: RunState, e: ev.VersionCommitted) -> RunState:
     """Counts a new version as a rerun, a retry or an edit for each node that it starts again."""
+    state = _with_note_restarts(before, state, e)
     detailed = {name: how for name, how in e.changeset.detailed_reruns.items() if name in before.nodes}
     in_part = {name for name, how in detailed.items() if how.items}
     for name, how in detailed.items():
@@ -99,6 +103,23 @@ def _version_committed(before: RunState, state: RunState, e: ev.VersionCommitted
         if before.nodes[name].state is NodeState.FAILED:
             state = _without_last_failure(state, name)
     return _count(state, {*e.restarted, *e.rerun, *e.changeset.added} - unchanged - noted, "edits")
+
+
+def _with_note_restarts(before: RunState, state: RunState, e: ev.VersionCommitted) -> RunState:
+    if state.steps.note_restarts:
+        given = [name for name, outcome in e.changeset.results.items() if outcome is not None]
+        state = note_restarts.after_given_results(state, given)
+    if not e.changeset.noted:
+        return state
+    return note_restarts.after_note(before, state, {*e.restarted, *e.rerun}, e.version)
+
+
+def _note_missed(before: RunState, state: RunState, e: ev.NoteMissed) -> RunState:
+    return _count(note_restarts.after_missed_note(before, state, e), [e.node], "notes")
+
+
+def _node_reused(before: RunState, state: RunState, e: ev.NodeReused) -> RunState:
+    return note_restarts.after_given_results(state, [e.node]) if state.steps.note_restarts else state
 
 
 def _asked_for(before: RunState, e: ev.VersionCommitted) -> set[str]:
@@ -170,7 +191,8 @@ RESTARTS: dict[type, Callable[[RunState, RunState, Any], RunState]] = {
     ev.NodeFailed: _node_failed,
     ev.NodeSucceeded: _node_succeeded,
     ev.VersionCommitted: _version_committed,
-    ev.NoteMissed: lambda before, state, e: _count(state, [e.node], "notes"),
+    ev.NoteMissed: _note_missed,
+    ev.NodeReused: _node_reused,
     ev.NodeCheckpointed: _node_checkpointed,
     ev.RunEnding: lambda before, state, e: drop_waits_of_ended(state),
     ev.RunFinished: lambda before, state, e: drop_waits_of_ended(state),

@@ -311,6 +311,14 @@ class NodeSteps(NamedTuple):
     sub_agents: frozenset[str] = frozenset()
 
 
+class NoteRestarts(NamedTuple):
+    """What was at stake when notes started a node again. A note is given as the version that has brought it."""
+
+    actions: FrozenDict[int] = FrozenDict()  #: by the id of an action that the node had begun, the note
+    repeat_due: int = 0  #: the note for which a node with `effects=True` is about to run again
+    repeats: tuple[int, ...] = ()  #: the notes for which it has
+
+
 NEW_NODE = NodeSteps()
 NEW_SCOPE = ScopeRecord()
 
@@ -331,6 +339,7 @@ class StepRecord(NamedTuple):
         by_key: By node and key, the id of the latest action in any of its scopes.
         awaited: By request, the steps in `waits` that have it. `node_waits` has those that belong to no case.
         voted: Outside queues, `ScopeRecord.votes` for the whole run: by the digest of a call, the steps of each node.
+        note_restarts: By node, for those that had begun actions or effects when a note started them again.
     """
 
     entries: LayeredMap[StepEntry] = LayeredMap({})
@@ -347,6 +356,7 @@ class StepRecord(NamedTuple):
     awaited: LayeredMap[frozenset[str]] = LayeredMap({})
     node_waits: frozenset[str] = frozenset()
     voted: LayeredMap[FrozenDict[tuple[str, ...]]] = LayeredMap({})
+    note_restarts: FrozenDict[NoteRestarts] = FrozenDict()
 
     def of_node(self, node: str) -> NodeSteps:
         return self.nodes.get(node, NEW_NODE)

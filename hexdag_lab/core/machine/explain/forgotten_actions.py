@@ -1,0 +1,153 @@
+"""The actions and effects that a run's results do not account for, and those that a note would put at risk.
+
+`wait()` gives each text once. So a text stays the same, and names the version that tells it from a later one.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import counted, listed, natural
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.steps.evolve_steps import has_ended
+from hexdag_lab.core.machine.steps.note_restarts import actions_at_stake, has_had_effects
+from hexdag_lab.core.machine.steps.record import StepEntry
+from hexdag_lab.core.runs.result_metrics import is_hidden
+from hexdag_lab.core.runs.run import SETTLED, NodeState
+from hexdag_lab.core.runs.steps import call_text
+
+MAX_NAMED = 5  #: calls or nodes in a sentence
+
+_HAS_OUTCOME = (NodeState.SUCCEEDED, NodeState.FAILED, NodeState.SKIPPED)
+
+
+def action_warnings(state: RunState) -> list[str]:
+    """Return a warning for unknown outcomes, for the actions that a note has cut out, and for repeated effects."""
+    if state.queue is not None:
+        return []
+    texts = []
+    for (node, version), actions in _by_node_and_version((entry, entry.version) for entry in unknown_actions(state)):
+        problem = f"{node} has ended, and the outcome of {_calls_text(state, actions)} in v{version} is still unknown"
+        texts.append(f"{problem}; check whether that was done before you repeat it")
+    for (node, version), actions in _by_node_and_version(forgotten_actions(state)):
+        problem = f"after the note of v{version}, {node} has ended without {_calls_text(state, actions)}"
+        texts.append(f"{problem}, which it had begun before. A note undoes nothing; run.actions lists what was done")
+    for node, restarts in sorted(state.steps.note_restarts.items()):
+        for version in restarts.repeats:
+            problem = f"the note of v{version} has made {node} run again, so its effects may have happened twice"
+            texts.append(f"{problem}; mark each effect with @hx.tool, so that it is replayed")
+    return list(map(safe_line, texts))
+
+
+def unknown_actions(state: RunState) -> list[StepEntry]:
+    """Return the actions of ended nodes that may have been done or not, and about which no person has decided."""
+    if not state.steps.actors:
+        return []
+    doubted = [entry for entry in state.steps.entries.values() if _is_in_doubt(entry) and has_ended(state, entry.node)]
+    if not doubted:
+        return []
+    last_settled = _last_seqs(entry for entry in state.steps.entries.values() if _settles_doubt(state, entry))
+    unsettled = (entry for entry in doubted if not _is_followed(entry, last_settled))
+    return list({entry.call or entry.id: entry for entry in sorted(unsettled, key=lambda entry: entry.seq)}.values())
+
+
+def _is_in_doubt(entry: StepEntry) -> bool:
+    is_inherited = entry.seq < 0  # its own run has warned
+    return entry.may_have_acted and entry.state != "done" and not (entry.is_superseded or is_inherited)
+
+
+def _settles_doubt(state: RunState, entry: StepEntry) -> bool:
+    """Whether a try has succeeded, or follows a person's answer to "Was it done?"."""
+    question = state.questions.get(entry.request)
+    return entry.intent.kind == "action" and (entry.state == "done" or bool(question and question.by))
+
+
+def forgotten_actions(state: RunState) -> list[tuple[StepEntry, int]]:
+    """Return the actions that an ended node has not reached since a note, each with the version of that note."""
+    at_stake = [
+        (state.steps.entries[id_], version)
+        for node, restarts in state.steps.note_restarts.items()
+        if node in state.nodes and state.nodes[node].state in _HAS_OUTCOME
+        for id_, version in restarts.actions.items()
+    ]
+    if not at_stake:
+        return []
+    entries = state.steps.entries.values()
+    last_reached = _last_seqs(entry for entry in entries if entry.state not in ("waiting", "rejected", "dropped"))
+    begun = ((entry, version) for entry, version in at_stake if state.steps.last_action(entry.id) is entry)
+    return [(entry, version) for entry, version in begun if not _is_followed(entry, last_reached)]
+
+
+def _names_of(entry: StepEntry) -> Iterator[tuple[str, ...]]:
+    """Yield what a step shares with its replays, its other wordings and its further tries."""
+    yield (entry.origin,)
+    yield entry.node, entry.intent.place.scope, entry.key
+    if entry.call:
+        yield (entry.call,)
+
+
+def _last_seqs(entries: Iterable[StepEntry]) -> dict[tuple[str, ...], int]:
+    return {name: entry.seq for entry in sorted(entries, key=lambda entry: entry.seq) for name in _names_of(entry)}
+
+
+def _is_followed(entry: StepEntry, last_seqs: dict[tuple[str, ...], int]) -> bool:
+    return any(last_seqs.get(name, entry.seq) > entry.seq for name in _names_of(entry))
+
+
+def _by_node_and_version(actions: Iterable[tuple[StepEntry, int]]) -> list[tuple[tuple[str, int], list[StepEntry]]]:
+    groups = defaultdict[tuple[str, int], list[StepEntry]](list)
+    for entry, version in sorted(actions, key=lambda pair: pair[0].seq):
+        groups[entry.node, version].append(entry)
+    return list(groups.items())
+
+
+def _calls_text(state: RunState, actions: list[StepEntry]) -> str:
+    """Name the calls of one node: the first few with their arguments, and the others by their tools."""
+    node = actions[0].node
+    has_hidden_input = node not in state.dag or any(is_hidden(state.nodes[up]) for up in state.dag.above(node))
+    texts = []
+    for entry in actions[:MAX_NAMED]:
+        is_private = has_hidden_input or entry.intent.is_private
+        texts.append(call_text(entry.intent.name, "" if is_private else entry.arguments))
+    if others := actions[MAX_NAMED:]:
+        texts.append(f"{counted(len(others), 'more call')} of {_tools_text(others)}")
+    return listed(texts)
+
+
+def _tools_text(actions: Iterable[StepEntry]) -> str:
+    return listed(sorted({entry.intent.name for entry in actions}))
+
+
+def risks_of_note(state: RunState, node: str) -> list[str]:
+    """Say which nodes a note for `node` may make repeat their effects, or end without their actions."""
+    nodes = sorted(_nodes_that_follow(state, node), key=natural)
+    risks = []
+    if repeating := [name for name in nodes if has_had_effects(state, name)]:
+        names = listed(repeating, most=MAX_NAMED)
+        risks.append(f"This note may run {names} again, and so repeat effects that have happened already.")
+    actors = [
+        name for name in nodes if name in state.steps.actors and not (name == node and _keeps_actions(state, node))
+    ]
+    tools_by_node = {name: _tools_text(actions_at_stake(state, name)) for name in actors}
+    if calls := [f"{name} has called {tools}" for name, tools in tools_by_node.items() if tools]:
+        risks.append(f"{listed(calls, most=MAX_NAMED)}. A note undoes nothing, but the new result may leave that out.")
+    return list(map(safe_line, risks))
+
+
+def _nodes_that_follow(state: RunState, node: str) -> set[str]:
+    """Return a node, those below it, and those above it whose effects a clean-up has undone."""
+    nodes = {node, *state.dag.below(node)}
+    cleanups = [name for name in state.cleanups if state.nodes[name].state in SETTLED]
+    if not cleanups:
+        return nodes
+    undone = state.dag.above(*cleanups) & state.dag.above(*nodes)
+    return nodes | {name for name in undone if has_had_effects(state, name)}
+
+
+def _keeps_actions(state: RunState, node: str) -> bool:
+    """Whether a node is the work of an `LLMAgent`, which reads a note after the results of its actions."""
+    spec = state.dag.entries[node].spec
+    seat = state.seats.get(spec.agent or "")
+    return seat is not None and bool(seat.runs) and seat.catalogued and spec.each is None

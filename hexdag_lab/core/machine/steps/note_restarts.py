@@ -1,0 +1,82 @@
+"""Records what was at stake when a note started a node again: a part of `evolve`.
+
+`explain/forgotten_actions` compares that with what the node has done since. No decision rests on it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.run import NodeState
+
+from .passes import restart_ahead
+from .record import NoteRestarts, StepEntry
+from .replay_rules import UNCHANGED, Restart
+
+
+def has_had_effects(state: RunState, node: str) -> bool:
+    """Whether a node with `effects=True` has run, or runs. In a dry run it has no effects."""
+    rec = state.nodes[node]
+    if not state.dag.entries[node].spec.effects or state.dry_run is not None:
+        return False
+    if rec.state is NodeState.SKIPPED:
+        return rec.started > 0 and not rec.declined
+    return rec.state in (NodeState.RUNNING, NodeState.SUSPENDED, NodeState.SUCCEEDED, NodeState.FAILED)
+
+
+def actions_at_stake(state: RunState, node: str) -> Iterator[StepEntry]:
+    """Yield the latest step of each action that a node has begun, unless an edit or a rerun has left it behind.
+
+    Actions inside a tool are left out, since the replay of that tool stands for them."""
+    if node not in state.steps.actors:
+        return
+    for name, scope in state.steps.of_node(node).scopes.items():
+        actions = filter(None, map(state.steps.last_action, scope.tools.values()))
+        for entry in actions:
+            is_inherited = entry.seq < 0
+            is_current = is_inherited or restart_ahead(state, entry) in (*UNCHANGED, Restart.NOTE)
+            if is_current and name == entry.intent.place.root:
+                yield entry
+
+
+def _with_restarts(state: RunState, node: str, restarts: NoteRestarts) -> RunState:
+    by_node = state.steps.note_restarts.updated({node: restarts})
+    return state._replace(steps=state.steps._replace(note_restarts=by_node))
+
+
+def after_note(before: RunState, state: RunState, nodes: Iterable[str], version: int) -> RunState:
+    """Return the state after the note of a version has started some nodes again."""
+    for node in sorted(nodes):
+        if node not in before.nodes:
+            continue
+        old = state.steps.note_restarts.get(node) or NoteRestarts()
+        actions = {entry.id: version for entry in actions_at_stake(before, node)}
+        restarts = old._replace(actions=FrozenDict({**actions, **old.actions}))
+        if has_had_effects(before, node):
+            restarts = restarts._replace(repeat_due=version)
+        if restarts != old:
+            state = _with_restarts(state, node, restarts)
+    return state
+
+
+def after_missed_note(before: RunState, state: RunState, e: ev.NoteMissed) -> RunState:
+    return after_note(before, state, [e.node], before.nodes[e.node].notes.given[-1].version)
+
+
+def after_start(state: RunState, node: str) -> RunState:
+    restarts = state.steps.note_restarts.get(node)
+    if restarts is None or not restarts.repeat_due:
+        return state
+    repeats = (*restarts.repeats, restarts.repeat_due)
+    return _with_restarts(state, node, restarts._replace(repeat_due=0, repeats=repeats))
+
+
+def after_given_results(state: RunState, nodes: Iterable[str]) -> RunState:
+    """Return the state after some nodes have got results without running, as in a revert."""
+    for node in nodes:
+        if (restarts := state.steps.note_restarts.get(node)) is not None:
+            state = _with_restarts(state, node, NoteRestarts(repeats=restarts.repeats))
+    return state
