@@ -59,3 +59,21 @@ def test_a_selected_node_takes_a_note_and_shows_where_it_was_read(pages: Pages, 
         expect(page.get_by_role("list", name="Notes for deaf")).to_have_text("dana hurry not read")
         expect(page.get_by_role("button", name="Tell it…")).to_have_count(0)
     assert pages.errors == []
+
+
+@hx.tool
+def pay(amount):
+    return "paid"
+
+
+def test_the_form_for_a_note_names_the_nodes_that_may_repeat_effects_or_leave_out_actions(pages: Pages) -> None:
+    refund = hx.NodeSpec("refund", lambda: hx.context().notes() or pay(900))
+    newsletter = hx.NodeSpec("newsletter", lambda refund: None, effects=True)
+    with hx.Lab(pool="inline", store="memory://", owner="dana") as lab, closing(Serving(lab, {"t": "dana"})) as serving:
+        lab.start(hx.Dag.of(refund, newsletter)).wait(30)
+        page = pages.open(f"{serving.address}?token=t&page=Run")
+        page.locator('[data-node="refund"]').click()
+        page.get_by_role("button", name="Tell it…").click()
+        risks = page.locator(".node-notes form .warn")
+        expect(risks).to_contain_text(["may run newsletter again", "refund has called pay"])
+    assert pages.errors == []

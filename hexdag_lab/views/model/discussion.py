@@ -10,6 +10,7 @@ from hexdag_lab.core.base.wording import shortened
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.machine.discussion.turns import is_revisable, may_tell, repliers
+from hexdag_lab.core.machine.explain.forgotten_actions import risks_of_note
 from hexdag_lab.core.machine.explain.notes import unfinished_nodes
 from hexdag_lab.core.machine.explain.standing import revision_number
 from hexdag_lab.core.machine.explain.turns import thinking_agents
@@ -59,12 +60,14 @@ class Thread:
         for post in shown:
             if post["key"] in state.proposals:
                 post["revision"] = self._revision(state, state.proposals[post["key"]])
+        unfinished = {agent: unfinished_nodes(state, agent)[:MAX_OFFERED] for agent in agents}
         return {
             "posts": shown,
             "earlier": len(posts) - len(shown),
             "thinking": thinking_agents(state),
             "to": list(agents) if may_tell(state, self._viewer) and not state.finished else [],
-            "unfinished": {agent: unfinished_nodes(state, agent)[:MAX_OFFERED] for agent in agents},
+            "unfinished": unfinished,
+            "note_risks": {node: risks_of_note(state, node) for nodes in unfinished.values() for node in nodes},
         }
 
     def _posts_of_proposal(self, state: RunState, proposal: Proposal) -> Iterator[PostData]:

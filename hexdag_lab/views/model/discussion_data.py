@@ -36,3 +36,4 @@ class DiscussionData(TypedDict):
     thinking: list[str]
     to: list[str]
     unfinished: dict[str, list[str]]  # by agent, its first nodes that have not ended. Only a note reaches them
+    note_risks: dict[str, list[str]]  # by such a node, the effects and actions that a note may repeat or leave out

@@ -16,6 +16,7 @@ from hexdag_lab.core.dag.node import part_of
 from hexdag_lab.core.dag.shown_tasks import shown_params
 from hexdag_lab.core.dag.structure.entry import unbound_params
 from hexdag_lab.core.dag.tasks import task_of
+from hexdag_lab.core.machine.explain.forgotten_actions import risks_of_note
 from hexdag_lab.core.machine.explain.notes import is_unread, status_of_note
 from hexdag_lab.core.machine.explain.outdated import outdated
 from hexdag_lab.core.machine.explain.why import why
@@ -63,7 +64,7 @@ def node_panel(view: RunView, name: str, found: NodeMetrics, lines: Sequence[Lin
         "needed_by": needed_by(state.dag, state.inputs, name),
         "task": None if task is None else task._replace(text=masked_words(task.text))._asdict(),
         "map": None if spec.each is None or is_stage(state, name) else _map(spec.each, rec.items),
-        "notes": _notes(state, name),
+        "notes": _notes(state, name), "note_risks": risks_of_note(state, name) if state.queue is None else [],
         "takes_notes": state.queue is None and not state.finished and why_no_note(name, rec, spec.agent) is None,
     }  # fmt: skip
 

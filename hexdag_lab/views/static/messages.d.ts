@@ -865,6 +865,9 @@ export interface DiscussionData {
   unfinished: {
     [k: string]: string[];
   };
+  note_risks: {
+    [k: string]: string[];
+  };
 }
 /**
  * One entry of the thread: `by` `did` something, and has said `text`, which is Markdown.

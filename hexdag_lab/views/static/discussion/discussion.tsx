@@ -3,6 +3,7 @@
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { CardData, DiscussionData, PostData } from "../messages.d.ts";
+import { NoteRisks } from "../node/notes.tsx";
 import type { Acts } from "../pages/actions.d.ts";
 import { Card } from "../review/card.tsx";
 import { isDecided } from "../review/deciding.tsx";
@@ -120,7 +121,7 @@ function Post({ of, isLatest, children }: { of: PostData; isLatest: boolean; chi
   );
 }
 
-function MessageBox({ of: { to, unfinished }, acts }: { of: DiscussionData; acts: Acts }) {
+function MessageBox({ of: { to, unfinished, note_risks }, acts }: { of: DiscussionData; acts: Acts }) {
   const [text, setText] = useState("");
   const [chosen, setChosen] = useState("");
   const [error, setError] = useState("");
@@ -179,6 +180,7 @@ function MessageBox({ of: { to, unfinished }, acts }: { of: DiscussionData; acts
           ))}
         </p>
       )}
+      {maySend && <NoteRisks risks={nodes.flatMap((node) => note_risks[node] ?? [])} />}
     </div>
   );
 }

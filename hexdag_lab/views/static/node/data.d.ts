@@ -63,6 +63,7 @@ export interface NodeData {
   map: MapProgress | null;
   notes: { key: string; by: string; text: string; status: string; tone: "ok" | "warn" | "dim" }[];
   takes_notes: boolean;
+  note_risks: string[];
 }
 
 /** A node with `each=`. `total` is null until it has started. */

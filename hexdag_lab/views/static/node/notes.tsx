@@ -25,6 +25,19 @@ export function Notes({ node, acts }: { node: NodeData; acts?: Acts | undefined 
   );
 }
 
+/** The effects that a note may repeat, and the actions that it may leave out. */
+export function NoteRisks({ risks }: { risks: string[] }) {
+  return (
+    <>
+      {risks.map((risk) => (
+        <p key={risk} class="warn">
+          {risk}
+        </p>
+      ))}
+    </>
+  );
+}
+
 function whatFollows({ node, state, map }: NodeData): string {
   if (map) return `all items of ${node} run again.`;
   if (state === "SUCCEEDED" || state === "FAILED") return `${node} starts again, and the nodes below it follow.`;
@@ -64,6 +77,7 @@ function NoteBox({ node, acts }: { node: NodeData; acts: Acts }) {
         Send
       </button>
       <p class="dim">Like any change, a note may need a vote first. Once it has passed, {whatFollows(node)}</p>
+      <NoteRisks risks={node.note_risks} />
       <Said text={said} />
     </form>
   );
