@@ -55,6 +55,7 @@ from hexdag_lab.runtime.agents.agent_runner import Context
 from hexdag_lab.runtime.agents.prompts import change_prompts, find_prompts
 from hexdag_lab.runtime.agents.stored_catalog import catalog_for
 
+from .people_text import notes_and_noes_text
 from .prompts import (
     HOW_TO_PROMPT,
     how_to_text,
@@ -110,6 +111,7 @@ async def draft_change(mind: Mind, context: Context, occasion: Occasion, edits: 
         *prompts_text(prompts),
         *open_changes_text(state, replaced),
         own_proposals_text(state, context.agent, replaced),
+        *(notes_and_noes_text(context.run) if mind.plans else ()),
         *messages_text(state, context.agent),
         *_requests_text(context, occasion.turn),
         occasion.line,

@@ -28,7 +28,7 @@ def open_changes_text(state: RunState, replaced: str = "") -> list[str]:
         return []
     changes.sort(key=lambda proposal: (proposal.at, proposal.id))
     parts = ["Changes that are proposed already, and not yet in the graph. Do not repeat them, or use their nodes:"]
-    parts += _left_out(len(changes) - MAX_OPEN)
+    parts += left_out(len(changes) - MAX_OPEN)
     for proposal in changes[-MAX_OPEN:]:
         lines = [f"{proposal.id} by {proposal.byline}: {title_of(state, proposal)}", *_diff_lines(state, proposal)]
         parts.append(framed_whole("\n".join(lines), proposal.proposer))
@@ -45,7 +45,7 @@ def own_proposals_text(state: RunState, agent: str, replaced: str = "") -> str:
     reasons = {proposal.id: list(_reasons_of_people(state, proposal)) for proposal in own}
     commented = [proposal for proposal in own[:-MAX_EARLIER] if reasons[proposal.id]]
     shown = [*commented[-MAX_OPEN:], *own[-MAX_EARLIER:]]
-    lines = ["Your proposals so far, oldest first:", *_left_out(len(own) - len(shown))]
+    lines = ["Your proposals so far, oldest first:", *left_out(len(own) - len(shown))]
     for proposal in shown:
         outcome = _outcome(proposal, revised)
         is_told_elsewhere = outcome == REPLACED or proposal.id == replaced
@@ -57,10 +57,10 @@ def own_proposals_text(state: RunState, agent: str, replaced: str = "") -> str:
 
 def latest(texts: list[str]) -> list[str]:
     """The last few texts, after a count of the others."""
-    return [*_left_out(len(texts) - MAX_EARLIER), *texts[-MAX_EARLIER:]]
+    return [*left_out(len(texts) - MAX_EARLIER), *texts[-MAX_EARLIER:]]
 
 
-def _left_out(count: int) -> list[str]:
+def left_out(count: int) -> list[str]:
     return [f"({count} earlier ones are left out)"] if count > 0 else []
 
 
