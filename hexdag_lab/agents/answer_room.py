@@ -14,15 +14,15 @@ from typing import Literal, NamedTuple
 from hexdag_lab.core.runs.model_calls import Leeway
 from hexdag_lab.worker.reporter.agent_link import AgentLink
 
-from .model_config import ANSWER, SHORT, Endpoint, Mind, ModelQuestion
+from .model_config import ANSWER, SHORT, Mind, ModelQuestion, Server
 from .model_errors import is_about_context
 
 STEP_DOWN = 0.9  #: of a length that the money does not allow, this share is tried next
 USUAL_LIMITS = (16_384, 8192)  #: of models' answers, for a server that does not name its own
 _NUMBER = re.compile(r"(?<![\w.-])\d{3,}(?![\w-])")
 
-_SHORT_CONTEXT: dict[tuple[Endpoint, int], int] = {}  # for a length of answers that a server refuses, one it accepts
-_SERVER_LIMITS: dict[Endpoint, int] = {}  # the longest answer of each model, if that is below an agent's limit
+_SHORT_CONTEXT: dict[tuple[Server, int], int] = {}  # for a length of answers that a server refuses, one it accepts
+_SERVER_LIMITS: dict[Server, int] = {}  # the longest answer of each model, if that is below an agent's limit
 # By run, its start, and agent. A node that has no limits does not ask the lab, which has the same in its journal.
 _CUT_OFF: set[tuple[str, float, str]] = set()
 
@@ -42,15 +42,15 @@ class AnswerRoom:
         cut_at: The room of the answer that was cut off; 0 before that.
     """
 
-    def __init__(self, mind: Mind, question: ModelQuestion, endpoint: Endpoint) -> None:
-        self._mind, self._endpoint = mind, endpoint
+    def __init__(self, mind: Mind, question: ModelQuestion, server: Server) -> None:
+        self._mind, self._server = mind, server
         spending = question.spending()
         self._agent_in_run = spending.run, spending.started, spending.agent
         is_work = question.purpose == "run" or (question.purpose == "propose" and mind.plans)
         self._may_grow = is_work and mind.most_tokens is not None
         self._is_grown = False
         self._is_server_limit = False  # whether `longest` holds for any prompt
-        self.longest = _SHORT_CONTEXT.get((endpoint, mind.answer_tokens), mind.answer_tokens)
+        self.longest = _SHORT_CONTEXT.get((server, mind.answer_tokens), mind.answer_tokens)
         self.cut_at = 0
         if mind.most_tokens is not None and (spending.was_cut_off or self._agent_in_run in _CUT_OFF):
             self.grow()
@@ -66,7 +66,7 @@ class AnswerRoom:
         """Go on with the most room that there is."""
         if not self._is_grown:
             self._is_grown = True
-            self.longest = min(self.limit, _SERVER_LIMITS.get(self._endpoint, self.limit))
+            self.longest = min(self.limit, _SERVER_LIMITS.get(self._server, self.limit))
 
     def lengths(self, last_answer: int) -> Iterator[Length]:
         """Yield the lengths to reserve, the longest first. `last_answer` has the tokens of the agent's latest one."""
@@ -119,9 +119,9 @@ class AnswerRoom:
     def note_accepted(self, *, is_first_turn: bool) -> None:
         """Remember what the server takes, so that later requests are not refused first."""
         if self._is_server_limit:
-            _SERVER_LIMITS[self._endpoint] = self.longest
+            _SERVER_LIMITS[self._server] = self.longest
         elif not self._is_grown and self.longest < self.limit and is_first_turn:  # a long conversation proves nothing
-            _SHORT_CONTEXT[self._endpoint, self.limit] = self.longest
+            _SHORT_CONTEXT[self._server, self.limit] = self.longest
 
     def bound_of(self, tokens: int) -> Literal["option", "server", "money"]:
         """Return what has kept an answer to these tokens."""

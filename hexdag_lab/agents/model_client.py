@@ -32,6 +32,7 @@ from pydantic_ai.models import Model, ModelRequestParameters
 
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.runs.agent_calls import CallOutcome
+from hexdag_lab.worker.surroundings.notices import warn_user
 
 from .model_config import ContextFull, ConversationEnd, Endpoint, Mind, ModelQuestion, ModelTool, NoAnswer, ToolImage
 from .model_requests import LimitedModel, ModelAttempt, connected
@@ -176,7 +177,17 @@ async def _answer(attempt: ModelAttempt, wrap: WrapModel) -> Any:
     async with connected(endpoint, mind) as model:
         limited = wrap(LimitedModel(model, attempt, partial(_question_key, question, endpoint)), attempt)
         result = await agent.run(question.prompt, model=limited, deps=attempt, usage_limits=limits)
+    if question.form is str and result.response.finish_reason == "length":  # pydantic-ai takes any text
+        _object_to_cut(attempt)
     return result.output
+
+
+def _object_to_cut(attempt: ModelAttempt) -> None:
+    """The beginning of a text is no result, unless the user has set that length."""
+    mind = attempt.mind
+    if mind.most_tokens not in (None, mind.answer_tokens):
+        raise NoAnswer(CallOutcome.TRUNCATED, attempt.cut_off())
+    warn_user(attempt.cut_off())
 
 
 def _new_agent(form: Any, instructions: str, retries: int, is_native: bool, may_look: bool) -> Agent[ModelAttempt, Any]:

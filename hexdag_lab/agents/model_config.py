@@ -174,6 +174,13 @@ class Endpoint:
         return None if self.price is None else price_at(self.price, TokenUsage(*tokens))
 
 
+class Server(NamedTuple):
+    """An endpoint and the address that its requests go to, which a variable such as `OPENAI_BASE_URL` may change."""
+
+    endpoint: Endpoint
+    address: str | None = None
+
+
 @dataclass(frozen=True)
 class Mind:
     """The configuration of an agent's questions to language models.

@@ -55,7 +55,7 @@ from hexdag_lab.worker.surroundings.notices import warn_user
 
 from . import model_errors
 from .answer_room import AnswerRoom
-from .model_config import ContextFull, Endpoint, Mind, MissingExtra, ModelQuestion, NoAnswer, advice_on_name
+from .model_config import ContextFull, Endpoint, Mind, MissingExtra, ModelQuestion, NoAnswer, Server, advice_on_name
 from .model_quirks import ServerQuirks, with_answer_as_call, with_portable_form
 from .model_settings import settings_for
 from .prompt_context import tokens_of
@@ -72,7 +72,7 @@ CACHE_WRITE = Fraction(5, 4)  #: the price of a token that is written to a provi
 MAX_RETRIES = 2  #: after an error of the server or a dropped connection, as in the SDKs
 _VARIABLE = re.compile(r"\b[A-Z][A-Z0-9]*(?:_[A-Z0-9]+)+\b")
 _EXTRA = re.compile(r"pydantic-ai-slim\[[\w,-]+\]")
-_QUIRKS: dict[Endpoint, ServerQuirks] = {}
+_QUIRKS: dict[Server, ServerQuirks] = {}
 _SHOWN_RATES: dict[Endpoint, tuple[Fraction, Fraction]] = {}  # of the model that has answered for a deployment
 
 RecordingKey = Callable[[list[ModelMessage]], str]
@@ -181,6 +181,7 @@ def _known_model(endpoint: Endpoint) -> Model:
         return infer_model(endpoint.model, partial(_provider_with, key))
     if why := why_key_is_unused(endpoint):  # a worker may lack a variable that the agent's own process has
         warn_user(why)
+        _log_once(why)  # a vote is no attempt, and has only the log
     return infer_model(endpoint.model)
 
 
@@ -197,7 +198,7 @@ class ModelAttempt:
         self.mind, self.question, self.endpoint, self.seconds = mind, question, endpoint, seconds
         self.began = time.monotonic()
         self.tokens, self.cost, self.requests = (0, 0), Fraction(0), 0
-        self.room = AnswerRoom(mind, question, endpoint)  # of the request that is under way
+        self.room = AnswerRoom(mind, question, Server(endpoint))  # of the request that is under way
         self.answer_tokens = mind.answer_tokens  # the length that the latest request allowed
         self.leeway: Leeway = ""  # of the length that is being reserved
         self.was_cut_off = False
@@ -387,7 +388,8 @@ class LimitedModel(WrapperModel):
         self._attempt, self._recording_key = attempt, recording_key
         self._mind, self._endpoint = attempt.mind, attempt.endpoint
         self._cached = cached and attempt.endpoint.url is None  # other servers may refuse the fields
-        self._quirks = _QUIRKS.get(attempt.endpoint) or ServerQuirks.foreseen(wrapped, attempt.endpoint)
+        self._server = Server(attempt.endpoint, wrapped.base_url)
+        self._quirks = _QUIRKS.get(self._server) or ServerQuirks.foreseen(wrapped, attempt.endpoint)
         self._prompt_tokens = 0  # of the request that is under way, as far as they are known
 
     async def request(
@@ -395,7 +397,7 @@ class LimitedModel(WrapperModel):
     ) -> ModelResponse:
         """Return the answer. If it is cut off, ask once more with all the room that there is."""
         attempt = self._attempt
-        attempt.room = room = AnswerRoom(self._mind, attempt.question, self._endpoint)
+        attempt.room = room = AnswerRoom(self._mind, attempt.question, self._server)
         response = await self._request_with_retries(messages, parameters)
         if not self._is_asked_again(response):
             return response
@@ -437,7 +439,7 @@ class LimitedModel(WrapperModel):
                 await asyncio.sleep(wait)
             else:
                 room.note_accepted(is_first_turn=is_first_turn)
-                _QUIRKS[self._endpoint] = self._quirks
+                _QUIRKS[self._server] = self._quirks
                 return response
 
     def _wait_after(self, error: Exception, retries: int, *, is_busy: bool) -> float | None:
@@ -498,7 +500,8 @@ class LimitedModel(WrapperModel):
         self._attempt.book(tokens, cost or Fraction(0))
         self._attempt.is_priced = cost is not None
         if cost is None and any(tokens) and self._mind.cost is not None and self._mind.rehearse is None:
-            _warn_of_unknown_price(self._endpoint.name)
+            name = self._endpoint.name
+            _log_once(f"the price of {name} is unknown, so cost= does not limit it; add price=(in, out) or tokens=")
 
     async def _reserve(self, prompt: int, prompt_bytes: int) -> None:
         """Reserve a request, with a short answer if a long one does not fit. A token has at least one byte."""
@@ -588,8 +591,8 @@ class LimitedModel(WrapperModel):
 
 
 @cache
-def _warn_of_unknown_price(model: str) -> None:
-    _log.warning("the price of %s is unknown, so cost= does not limit it; add price=(in, out) or tokens=", model)
+def _log_once(warning: str) -> None:
+    _log.warning("%s", warning)
 
 
 def has_public_price(endpoint: Endpoint) -> bool:

@@ -68,6 +68,10 @@ def settings_for(mind: Mind, endpoint: Endpoint, model: Model) -> ModelSettings:
     settings = dict(mind.settings_of(endpoint))
     if mind.temperature is not None and _takes_temperature(mind, endpoint, model):
         settings.setdefault("temperature", mind.temperature)
+    effort = settings.get("thinking")
+    if effort not in (None, True) and not model.profile.get("supports_thinking") and _THINKERS.search(endpoint.name):
+        # pydantic-ai would drop it in silence. Ollama and vLLM take OpenAI's field, and other providers ignore that.
+        settings.setdefault("openai_reasoning_effort", effort or "none")
     return cast("ModelSettings", settings)
 
 

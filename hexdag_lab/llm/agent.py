@@ -187,7 +187,7 @@ class LLMAgent(Agent):
         super(LLMAgent, self).__post_init__()  # `dataclass(slots=True)` replaces the class, so name it
 
     def _check_options(self) -> None:
-        if not self.model and isinstance(self.role, str) and self.role not in (*Role,):
+        if not self.model and self.role not in (*Role,):
             text = f"{self.id}: the second argument is the role, and not the model"
             raise SchemaError(f"{text}; write hx.LLMAgent({self.id!r}, model={self.role!r})")
         if self.may not in ("add", "edit"):
@@ -272,8 +272,8 @@ class LLMAgent(Agent):
         proposes = self.proposes or self.plans or self.watches
         if len(problems) == len(self.mind.endpoints) and (self.votes or proposes or not self.runs):
             raise problems[0]
-        for problem in (*problems, *_unused_options(self.mind)):
-            warnings.warn(f"{self.id}: {problem}", stacklevel=4)
+        for warning in (*problems, *_unused_options(self.mind)):
+            warnings.warn(f"{self.id}: {warning}", stacklevel=4)
 
     def check_graph(self, dag: Dag) -> None:
         """Refuse a graph in which it would read a hidden result.
