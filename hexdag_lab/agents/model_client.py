@@ -84,7 +84,7 @@ async def converse(
         NoAnswer: If a limit is reached, or no endpoint answers; `ContextFull` if the conversation is too long for one.
         NotRecorded: If a rehearsal has no answer.
     """
-    question = mind.instructed(question)
+    question = mind.with_instructions(question)
     by_name = {tool.name: tool for tool in tools}
     parameters = ModelRequestParameters(
         function_tools=[

@@ -256,7 +256,7 @@ class Mind:
             return {}
         return self.settings
 
-    def instructed(self, question: ModelQuestion) -> ModelQuestion:
+    def with_instructions(self, question: ModelQuestion) -> ModelQuestion:
         """Return a question with the user's `instructions` after the lab's own."""
         if not self.instructions:
             return question

@@ -91,7 +91,8 @@ def is_about_context(refusal: str) -> bool:
 
 def is_context_full(error: Exception) -> bool:
     """Whether a server has refused a request as too long."""
-    status, words = status_of(error), words_of(error)
+    status = status_of(error)
+    words = words_of(error)
     if isinstance(error, errors.ModelContextWindowExceededError) or status == HTTPStatus.REQUEST_ENTITY_TOO_LARGE:
         return True
     if status == HTTPStatus.TOO_MANY_REQUESTS:  # OpenAI: it has more tokens than a minute allows, so no wait helps

@@ -313,7 +313,8 @@ class ModelAttempt:
         """Return the outcome of an error, with its cause, its fix and the provider's reason."""
         if isinstance(error, NoAnswer):
             return error
-        outcome, status = self.outcome_of(error), model_errors.status_of(error)
+        outcome = self.outcome_of(error)
+        status = model_errors.status_of(error)
         host, name = self.endpoint.host, self.endpoint.name
         code = f" (HTTP {status})" if status else ""
         reason = self._reason(error, outcome)
@@ -417,7 +418,8 @@ class LimitedModel(WrapperModel):
         self, messages: list[ModelMessage], parameters: ModelRequestParameters
     ) -> ModelResponse:
         """Return an answer. Retries after the provider's trouble, and without what the server refuses."""
-        room, is_first_turn = self._attempt.room, len(messages) == 1
+        room = self._attempt.room
+        is_first_turn = len(messages) == 1
         retries = Counter[bool]()  # by whether the server was only busy, which must not use up those for its errors
         while True:
             try:
@@ -428,7 +430,8 @@ class LimitedModel(WrapperModel):
                 if self._learn_from(error, parameters):
                     continue
                 if model_errors.refuses_length(error):
-                    refused, refusal = self._attempt.answer_tokens, model_errors.message_of(error)
+                    refused = self._attempt.answer_tokens
+                    refusal = model_errors.message_of(error)
                     if not room.shrink(refused, refusal, self._prompt_tokens, is_first_turn=is_first_turn):
                         raise
                     continue
@@ -444,7 +447,8 @@ class LimitedModel(WrapperModel):
 
     def _wait_after(self, error: Exception, retries: int, *, is_busy: bool) -> float | None:
         """Return the seconds after which the same request may get an answer; None if it is not sent again."""
-        attempt, status = self._attempt, model_errors.status_of(error)
+        attempt = self._attempt
+        status = model_errors.status_of(error)
         if status in REJECTED:
             return None
         if not is_busy:

@@ -48,7 +48,7 @@ async def ask_about(
             warn(cut)
 
     with whole.named_if_too_long():
-        return await (ask or ask_model)(mind, replace(mind.instructed(question), called=called))
+        return await (ask or ask_model)(mind, replace(mind.with_instructions(question), called=called))
 
 
 def link_of(context: Context) -> AgentLink | None:

@@ -20,6 +20,13 @@ def summary() -> str:
     """Sum it up."""
 
 
+def forget(write):
+    """Make this process one that has seen no cut."""
+    from hexdag_lab.agents import answer_room
+
+    answer_room._CUT_OFF.clear()
+
+
 def test_a_short_answer_needs_one_request_with_little_room(lab):
     with StrictProvider(lambda asked: Say("The report.")) as provider:
         assert written(lab, writer()) == "The report."
@@ -68,9 +75,17 @@ def test_tasks_that_were_submitted_before_the_cut_begin_with_the_room_and_a_new_
     assert limits(provider) == [4000, *[25_000] * 5, 4000, 25_000]
 
 
-def test_after_a_restart_the_room_holds_and_nothing_is_paid_again(tmp_path, monkeypatch):
-    from hexdag_lab.agents import answer_room
+@pytest.mark.parametrize("does", ["Writes reports", ""])
+def test_the_lab_tells_the_room_to_a_worker_that_has_not_seen_the_cut(lab, does):
+    first = hx.NodeSpec("write", summary, agent="writer")
+    second = hx.NodeSpec("again", lambda forget: "", agent="writer")
+    with StrictProvider(lambda asked: LONG) as provider:
+        lab.add_agent(writer(does=does))
+        lab.start(hx.Dag.of(first, hx.NodeSpec("forget", forget), second), budget=5).wait(90)
+    assert limits(provider) == [4000, 25_000, 25_000]
 
+
+def test_after_a_restart_the_room_holds_and_nothing_is_paid_again(tmp_path):
     def script(asked):
         return LONG if asked.results else Say(calls=[("search", {"query": "pumps"})], thinking=5000)
 
@@ -80,7 +95,7 @@ def test_after_a_restart_the_room_holds_and_nothing_is_paid_again(tmp_path, monk
             lab.add_agent(writer(tools=[hx.tool(search.__wrapped__, approve=True)]))
             run = lab.start(REPORT)
             run.wait_for_inbox(90)
-        monkeypatch.setattr(answer_room, "_CUT_OFF", set())  # as in a new process
+        forget(None)
         with hx.Lab(**options) as lab:
             run = lab.attach(run.id)
             run.wait_for_inbox(90)[0].vote("dana", "approve")
