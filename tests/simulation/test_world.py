@@ -31,7 +31,7 @@ from hexdag_lab.testing.world import World, WorldBroken
 from tests.depth import either
 from tests.simulation.mutants import no_fence, no_result_guard
 
-ALL = (*range(330), 449, 518)  #: the last two have transitions that no other has
+ALL = (*range(330), 347, 449, 464, 518)  #: 347 and 464 hold results; 449 and 518 have transitions that no other has
 SEEDS = either(ALL[:24], ALL)
 BROKEN = ALL[:60]  #: worlds with a broken core
 NOTICE = either(3, len(BROKEN))  #: so many of them that notice are enough
