@@ -24,6 +24,7 @@ from pydantic_ai.messages import (
 from hexdag_lab.agents.model_config import ContextFull, Endpoint
 from hexdag_lab.agents.model_requests import ModelAttempt
 from hexdag_lab.agents.shown_pictures import ShownPicture
+from hexdag_lab.agents.whole_inputs import LONGER_CONTEXT
 from hexdag_lab.core.base.wording import counted, listed
 from hexdag_lab.worker.surroundings.notices import warn_user
 
@@ -52,6 +53,10 @@ class _Passage(NamedTuple):
         return str(self.part.content)
 
     @property
+    def source(self) -> str:
+        return self.part.tool_name if isinstance(self.part, ToolReturnPart) else "the inputs of a node"
+
+    @property
     def size(self) -> int:
         return len(self.text) + PICTURE_SIZE * min(len(self.facts.pictures), MAX_PICTURES)
 
@@ -60,7 +65,7 @@ class SentCopy:
     """What one attempt has learned from refusals. `pictures` are those of its prompt.
 
     Attributes:
-        has_changed_history: Whether the latest copy differs from an earlier one in what both have.
+        has_changed_history: Whether a request has differed from an earlier one in more than its new messages.
     """
 
     def __init__(self, pictures: Sequence[ShownPicture]) -> None:
@@ -71,6 +76,10 @@ class SentCopy:
 
     async def send(self, messages: list[ModelMessage], attempt: ModelAttempt, send: Send) -> ModelResponse:
         """Send the copy of a conversation, and once more without its pictures if the server refuses those."""
+        if any(map(_is_empty_answer, messages)):
+            # OpenAI refuses thoughts that nothing follows. And to ask again, pydantic-ai adds to the instructions.
+            messages = [replace(each, parts=[]) if _is_empty_answer(each) else each for each in messages]
+            self.has_changed_history = True
         endpoint, passages = attempt.endpoint, self._passages(messages)
         has_pictures = any(passage.facts.pictures for passage in passages)
         if not has_pictures and not self._rooms:
@@ -101,6 +110,11 @@ class SentCopy:
         room = max(_level(sizes, wanted), MIN_ROOM)
         too_long = [passage for passage in cuttable if self._room(passage) > room]
         self._rooms |= {passage.text: room for passage in too_long}
+        for source in dict.fromkeys(passage.source for passage in too_long):
+            warn_user(
+                f"a result of {source} is too long for the model's context, so the model gets only a part of it; "
+                f"let {source} return less, or {LONGER_CONTEXT}"
+            )
         return bool(too_long)
 
     def longest_results(self, messages: list[ModelMessage]) -> str:
@@ -115,7 +129,7 @@ class SentCopy:
             return ""
         longest_first = sorted(sizes, key=lambda name: -sizes[name])
         names = listed([f"{name} ({sizes[name]:,} characters)" for name in longest_first], most=MAX_NAMED)
-        return f"Its longest results are those of {names}; let the tools return less"
+        return f"The longest results are those of {names}; let the tools return less"
 
     def _room(self, passage: _Passage) -> int:
         if not passage.facts.is_read_only:
@@ -152,6 +166,10 @@ class SentCopy:
             if is_answered and (room < passage.size or most < wanted):
                 self.has_changed_history = True
         return copy
+
+
+def _is_empty_answer(message: ModelMessage) -> bool:
+    return isinstance(message, ModelResponse) and not message.text and not message.tool_calls
 
 
 def _put(messages: list[ModelMessage], passage: _Passage, content: str | list[str | BinaryContent]) -> None:
@@ -214,8 +232,7 @@ def _images(pictures: Sequence[ShownPicture], most: int) -> tuple[list[BinaryCon
 
 def _picture_notes(passage: _Passage, shown: int, broken: list[str], *, is_cut: bool, takes_images: bool) -> list[str]:
     """Return what the model is told of the pictures of a passage. The user is warned of those that it never sees."""
-    count = len(passage.facts.pictures)
-    source = passage.part.tool_name if isinstance(passage.part, ToolReturnPart) else "the inputs of a node"
+    count, source = len(passage.facts.pictures), passage.source
     notes = []
     if shown:
         notes.append(f"Attached, in their order: {counted(shown, 'picture')} of {count}.")

@@ -80,7 +80,7 @@ class TaskModel(Model):
         results = self._sent_copy.longest_results(messages)
         if not results:
             return error
-        tries = f", also after {counted(cuts, 'cut')} in the results of read-only tools" if cuts else ""
+        tries = f". It is still too long after {counted(cuts, 'cut')} in the results of read-only tools" if cuts else ""
         return ContextFull(error.outcome, f"{error.cause}{tries}. {results}, or {LONGER_CONTEXT}")
 
     async def _ask(
