@@ -34,6 +34,7 @@ from hexdag_lab.core.dag.code.source.pieces import dead_defaults
 from hexdag_lab.core.dag.code.source.text_nodes import own_data, own_params
 from hexdag_lab.core.dag.code_change import nodes_of, reloaded, removal
 from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.kept_code import with_present_globals
 from hexdag_lab.core.dag.node import DIGEST, SOURCE, NodeLike, NodeRef, NodeSpec, names_of, spec_of
 from hexdag_lab.core.dag.node import name_of as node_name
 from hexdag_lab.core.dag.options import Amount, exact
@@ -57,7 +58,7 @@ from hexdag_lab.core.proposals.goal_check import GoalCheck
 from hexdag_lab.core.proposals.steer import GRACE, End, Move
 from hexdag_lab.core.runs.budget import Budget
 from hexdag_lab.core.runs.metrics import Direction
-from hexdag_lab.core.runs.run import RunStatus
+from hexdag_lab.core.runs.run import NodeState, RunStatus
 from hexdag_lab.core.runs.sandbox import Sandbox
 from hexdag_lab.core.runs.worker import Worker
 from hexdag_lab.core.studies.terms import DEFAULT_COST
@@ -844,6 +845,9 @@ class Run:
     ) -> proposal_api.ProposalHandle:
         """Propose new parameter values. A finished node runs again, with all nodes that depend on it.
 
+        The node keeps its stored code and globals. Only a failed node gets the present values of its globals, if the
+        owner proposes, and has not edited its function.
+
         Args:
             node: The node's name or function.
             params: The new values by parameter. Other parameters keep theirs.
@@ -862,7 +866,11 @@ class Run:
         """
         dag = self._dag_of(base)
         name = self._known(node, dag)
-        spec = proposed_changes.with_params(dag.nodes[name], params)
+        spec = dag.nodes[name]
+        has_failed = name in self.state.nodes and self.state.nodes[name].state is NodeState.FAILED
+        if has_failed and name_of(by or self._connection.owner) == self.state.owner:
+            spec = with_present_globals(spec)  # the owner may have mended one, and no result rests on the old values
+        spec = proposed_changes.with_params(spec, params)
         running: Running = "refuse" if spec.effects else "restart"  # side effects must not be cut off unasked
         change = Changeset.on(dag).replace_node(name, spec, running=running, finished="rerun")
         return self.propose(

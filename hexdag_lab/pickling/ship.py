@@ -163,8 +163,18 @@ def pack(spec: NodeSpec) -> bytes:
         parts = LoadedCode(*parts).with_classes(classes)
     if spec.preview is not None or spec.sample is not None or setup is not None:
         parts = LoadedCode(*parts)._replace(preview=spec.preview, sample=spec.sample, setup=setup)
-    mark = _appendix(b"1", _ASYNC) if is_async(spec.fn) else b""
-    return pack_value(tuple(parts), f"node {spec.name!r}", given=spec.data, setup=setup) + mark + _source_of(spec.fn)
+    return _pack_parts(tuple(parts), spec, setup)
+
+
+def pack_loaded(loaded: LoadedCode, spec: NodeSpec) -> bytes:
+    """Pack a copy of a node's stored code again."""
+    return _pack_parts(tuple(loaded._replace(brought={})), spec, loaded.setup)
+
+
+def _pack_parts(parts: tuple[Any, ...], spec: NodeSpec, setup: Any) -> bytes:
+    function = parts[0]
+    mark = _appendix(b"1", _ASYNC) if is_async(function) else b""
+    return pack_value(parts, f"node {spec.name!r}", given=spec.data, setup=setup) + mark + _source_of(function)
 
 
 def function_text(fn: Any) -> str:

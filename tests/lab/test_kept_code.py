@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.core.base.errors import DagError, SchemaError
+from hexdag_lab.core.base.errors import DagError
 from hexdag_lab.views.session.user_session import edited
 from tests.lab.conftest import until
 
@@ -33,6 +33,11 @@ def offer(name: Any = "Ann") -> str:
 @hx.node
 def formula(text: str = "1") -> int:
     return int(eval(text)) + DISCOUNT
+
+
+@hx.node
+def share(total: int = 1) -> float:
+    return total / (DISCOUNT - 5)
 
 
 @dataclass(frozen=True)
@@ -127,14 +132,75 @@ def test_a_global_that_a_new_parameter_names_comes_along(lab: hx.Lab, version: s
     assert run.wait()["formula"] == 12
 
 
-def test_such_a_global_brings_no_draft(lab: hx.Lab, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("version", [None, "1"])
+@pytest.mark.filterwarnings("ignore:this change keeps the stored code of formula")
+def test_such_a_global_brings_no_draft(
+    pool: str, url: str, monkeypatch: pytest.MonkeyPatch, version: str | None
+) -> None:
+    with hx.Lab(pool=pool, store=url) as lab:
+        run = finished(lab, formula.spec.but(version=version))
+        monkeypatch.setattr(HERE, "DISCOUNT", 95)
+
+        run.set_params("formula", {"text": "LIMIT"}).wait()
+
+        assert run.wait()["formula"] == 12
+        assert "LIMIT = 7" in run.code()
+        assert "DISCOUNT = 5" in run.code()
+
+
+def test_a_global_that_was_added_counts_as_stored_from_then_on(lab: hx.Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     run = finished(lab, formula)
     monkeypatch.setattr(HERE, "DISCOUNT", 95)
-    with pytest.raises(SchemaError, match=r"use LIMIT, which its stored code lacks.*reload\(formula\)"):
-        run.set_params("formula", {"text": "LIMIT"})
-    run.reload(formula).wait()
-    run.set_params("formula", {"text": "LIMIT"}).wait()
-    assert run.wait()["formula"] == 102
+    with pytest.warns(UserWarning, match="without your edit of DISCOUNT;"):
+        run.set_params("formula", {"text": "LIMIT"}).wait()
+    monkeypatch.setattr(HERE, "LIMIT", 100)
+
+    with pytest.warns(UserWarning, match="without your edit of DISCOUNT, LIMIT;"):
+        run.set_params("formula", {"text": "2 * LIMIT"}).wait()
+
+    assert run.wait()["formula"] == 19
+
+
+def failed(lab: hx.Lab, version: str | None = None) -> hx.Run:
+    run = lab.start(hx.Dag.of(share.spec.but(version=version)))
+    with pytest.raises(hx.RunFailed):
+        run.wait()
+    return run
+
+
+@pytest.mark.parametrize("version", [None, "1"])
+def test_the_owners_parameters_for_a_failed_node_take_a_mended_global_along(
+    lab: hx.Lab, monkeypatch: pytest.MonkeyPatch, version: str | None
+) -> None:
+    run = failed(lab, version)
+    monkeypatch.setattr(HERE, "DISCOUNT", 7)
+
+    with warnings.catch_warnings(action="error"):
+        run.set_params("share", {"total": 10}).wait()
+
+    assert run.wait()["share"] == 5
+
+
+def test_an_agents_parameters_for_a_failed_node_do_not(lab: hx.Lab, monkeypatch: pytest.MonkeyPatch) -> None:
+    lab.add_agent(hx.Agent("coach"))
+    run = failed(lab)
+    monkeypatch.setattr(HERE, "DISCOUNT", 7)
+
+    with pytest.warns(UserWarning, match="without your edit of DISCOUNT"):
+        proposal = run.set_params("share", {"total": 10}, by="coach")
+
+    assert proposal.changeset.nodes["share"].new.blob == run.dag.nodes["share"].blob
+
+
+def test_nor_do_they_bring_an_edited_function(lab: hx.Lab, monkeypatch: pytest.MonkeyPatch) -> None:
+    run = failed(lab)
+    stored = run.dag.nodes["share"]
+    monkeypatch.setattr(HERE, "share", lambda total=1: 0)
+
+    with pytest.warns(UserWarning, match="without your edit of share"):
+        run.set_params("share", {"total": 10}).wait()
+
+    assert run.dag.nodes["share"].blob == stored.blob
 
 
 def test_a_node_of_another_lab_is_stored_again(lab: hx.Lab, tmp_path: Path) -> None:

@@ -55,12 +55,19 @@ def _function_now(spec: NodeSpec) -> Any:
     return found
 
 
+def with_present_globals(stored: NodeSpec) -> NodeSpec:
+    """Return a node with the present values of its globals. If its function was edited, it stays as it is."""
+    if stored.fn is None or is_text(stored) or stored.code.has_new_prompt:
+        return stored
+    if code_of(_function_now(stored)).own != code_of(stored.fn).own:
+        return stored
+    return current(stored).but(blob=None)
+
+
 def needs_packing(spec: NodeSpec) -> bool:
     """Return whether a node's parameters may need globals or classes that its live function can bring along."""
-    if spec.fn is None:
+    if spec.fn is None or spec.version is not None:  # behind a version, an edit cannot be seen
         return False
-    if spec.version is not None:  # an edit cannot be seen, so packing is the last resort
-        return bool(newly_named_globals(spec))
     return spec.code.looks_up or any(objects_in(spec.data))
 
 

@@ -45,6 +45,7 @@ from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.studies import node_prompts
 from hexdag_lab.core.votes.policies.custom import named, own_parts
 from hexdag_lab.core.votes.policy import Policy
+from hexdag_lab.pickling.added_globals import with_named_globals
 from hexdag_lab.pickling.encrypted_code import from_blob, to_blob, with_key, without_key
 from hexdag_lab.pickling.ship import (
     LoadedCode,
@@ -308,17 +309,19 @@ class Shipping:
             class_edits = edited_classes(spec)  # the names of the edited classes of its parameters
             # New parameters may need globals or classes that the stored code lacks. If nothing was edited, leave the
             # spec out, so that the caller packs its code again. After an edit, that would bring the edit along, so
-            # the stored code is kept, and a missing global is an error.
+            # the stored code is kept, and gets only what it lacks.
             if not code_edits and not class_edits and needs_packing(spec):
                 continue
-            if code_edits:
-                _refuse_unstored_globals(name, spec, code_edits)
-                if is_first_with_blob:  # one warning for a whole sweep
-                    fix = f"reload({spec.code.name}) on the run or queue proposes that edit"
-                    self._warn_of_edits(spec, code_edits, fix)
+            if code_edits and is_first_with_blob:  # one warning for a whole sweep
+                fix = f"reload({spec.code.name}) on the run or queue proposes that edit"
+                self._warn_of_edits(spec, code_edits, fix)
             if class_edits:
                 self._warn_of_edits(spec, class_edits, "to propose that edit, set the parameter to a new object")
-            kept_specs[name] = self.with_classes(spec)  # adds the classes of new parameters to the stored code
+            if newly_named_globals(spec):
+                extended_spec, data = with_named_globals(spec, self.code(spec.blob))
+                kept_specs[name] = extended_spec.shipped(self._put(data))
+            else:
+                kept_specs[name] = self.with_classes(spec)  # adds the classes of new parameters to the stored code
         return kept_specs
 
     def _is_signed(self, reference: str) -> bool:
@@ -502,11 +505,3 @@ def _pack_consistently(spec: NodeSpec) -> tuple[NodeSpec, bytes]:
         spec = current_spec
     # The code keeps changing. `known=False` says that its digest is not reliable, so that it is not cached.
     return spec.but(code=replace(spec.code, known=False)), pack(spec)
-
-
-def _refuse_unstored_globals(name: str, spec: NodeSpec, edits: list[str]) -> None:
-    """Raise `SchemaError` if a spec's parameters need a global that its stored code, from before `edits`, lacks."""
-    if missing_globals := newly_named_globals(spec):
-        text = f"{name}: its new parameters use {', '.join(missing_globals)}, which its stored code lacks"
-        fix = f"reload({spec.code.name}) first, which also proposes your edit of {', '.join(edits)}"
-        raise error_with_fix(SchemaError, text, rule="unstored-global", fix=fix)
