@@ -13,7 +13,7 @@ from hexdag_lab.core.votes.agent import Seat, weight_of
 from hexdag_lab.core.votes.ballot import Ballot, Choice
 from hexdag_lab.core.votes.policy import Ballots, Electorate, Opinion, Policy, WrappingPolicy
 
-from .weights import ORCHESTRATORS, roles, voting_weight
+from .weights import ORCHESTRATORS, roles, voting_weight, with_silent_voters
 
 MAX_LINKS = 3  #: from a voter over a chain of delegates to the one whose ballot counts
 
@@ -27,6 +27,8 @@ class Delegate(WrappingPolicy):
     If the last delegate has not voted yet, the ballot is still open.
 
     Under `LogOdds`, a delegate's ballot is one piece of evidence and counts once, so those who delegate abstain.
+
+    A model with `votes=False` has no weight to pass on, unless there is no other voter.
 
     Args:
         policy: The policy that decides.
@@ -68,6 +70,7 @@ class Delegate(WrappingPolicy):
 
     def represented(self, ballots: Ballots, electorate: Electorate) -> tuple[Ballots, Electorate]:
         """Ballots and electorate with the ballots of delegates added."""
+        electorate = self._with_represented_models(electorate)
         ballots = {s.id: ballots[s.id] for s in electorate.seats if s.id in ballots and s.id != electorate.proposer}
         speaks = {seat.id: self.speaker(seat.id, ballots) for seat in electorate.seats if not _voted(ballots, seat.id)}
         spoken = {voter: name for voter, name in speaks.items() if name is not None}
@@ -91,6 +94,13 @@ class Delegate(WrappingPolicy):
         earned = replace(electorate.earned, logits=logits)
         counts_no = electorate.counts_owners_no and electorate.owner not in spoken  # only the owner's own no counts
         return cast, replace(electorate, seats=tuple(seats), earned=earned, counts_owners_no=counts_no)
+
+    def _with_represented_models(self, electorate: Electorate) -> Electorate:
+        """If nobody else may vote, count the members that never vote, as far as their delegates can."""
+        if any(voting_weight(seat, electorate, self.voters) for seat in electorate.seats):
+            return electorate
+        delegates = {seat.id: Ballot(Choice.APPROVE) for seat in electorate.seats if not seat.never_votes}
+        return with_silent_voters(electorate, {voter for voter in self.to if self.speaker(voter, delegates)})
 
     def speaker(self, voter: str, ballots: Ballots) -> str | None:
         """The delegate whose ballot counts for a voter: "" if the chain is invalid, None if none has voted yet."""

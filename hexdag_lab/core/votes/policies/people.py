@@ -28,7 +28,7 @@ from hexdag_lab.core.votes.policy import (
     with_progress,
 )
 
-from .weights import ORCHESTRATORS, has_vote
+from .weights import ORCHESTRATORS, has_vote, with_silent_voters
 
 OWNER = "owner"  #: means the lab's owner, wherever an agent can be named
 
@@ -182,7 +182,7 @@ def opinion_of(policy: Policy, ballots: Ballots, electorate: Electorate, now: fl
 
 
 def _reconsider_no(rejection: Opinion, policy: Policy, ballots: Ballots, electorate: Electorate, now: float) -> Opinion:
-    """Return the policy's rejection, or another opinion in the two cases in which a no is not final."""
+    """Return the policy's rejection, or another opinion in the three cases in which a no is not final."""
     # A queue's change goes to the owner if it has failed only because agents abstain or are absent.
     if _is_left_to_owner(policy, ballots, electorate, now):
         return PersonForRisk(OwnerDecides()).evaluate(ballots, electorate, now)
@@ -190,7 +190,21 @@ def _reconsider_no(rejection: Opinion, policy: Policy, ballots: Ballots, elector
     if electorate.measured:
         others = {name: ballot for name, ballot in ballots.items() if ballot.choice is not Choice.REQUEST_CHANGES}
         return policy.evaluate(others, electorate, now)
+    if _is_left_to_deadline(policy, ballots, electorate):
+        everybody = {seat.id for seat in electorate.seats}
+        return policy.evaluate(ballots, with_silent_voters(electorate, everybody), now)
     return rejection
+
+
+def _is_left_to_deadline(policy: Policy, ballots: Ballots, electorate: Electorate) -> bool:
+    """Whether a deadline may approve a proposal that fails only for want of voters, since some never vote."""
+    if _can_wait(electorate) or electorate.tool or not any(seat.never_votes for seat in electorate.seats):
+        return False
+    if not any(isinstance(rule, Deadline) and rule.otherwise == "accept" for rule in rules_in(policy)):
+        return False
+    if electorate.owner in ballots and ballots[electorate.owner].choice in OBJECTIONS:
+        return False
+    return policy.evaluate({}, electorate, electorate.opened_at).verdict is Verdict.NO
 
 
 def _is_left_to_owner(policy: Policy, ballots: Ballots, electorate: Electorate, now: float) -> bool:

@@ -5,7 +5,7 @@ All weights and thresholds are exact fractions, so that no result depends on the
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 from dataclasses import replace
 from fractions import Fraction
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple
@@ -66,6 +66,17 @@ def with_owners_no(ballots: Ballots, electorate: Electorate) -> Electorate:
     if not electorate.counts_owners_no or ballot is None or ballot.choice not in OBJECTIONS:
         return electorate
     seats = (replace(seat, implicit=False) if seat.id == electorate.owner else seat for seat in electorate.seats)
+    return replace(electorate, seats=tuple(seats))
+
+
+def with_silent_voters(electorate: Electorate, names: Container[str]) -> Electorate:
+    """Return the voters with those named members among them that never vote, as models with `votes=False` do.
+
+    They have no weight, so that no vote waits for them. But a delegate or a deadline can decide in their place."""
+    seats = []
+    for seat in electorate.seats:
+        is_revived = seat.never_votes and seat.id in names
+        seats.append(replace(seat, never_votes=False, weight=Fraction(1)) if is_revived else seat)
     return replace(electorate, seats=tuple(seats))
 
 
