@@ -423,7 +423,7 @@ class LimitedModel(WrapperModel):
         retries = Counter[bool]()  # by whether the server was only busy, which must not use up those for its errors
         while True:
             try:
-                response = await self._request_once(messages, parameters, room.longest)
+                response = await self._request_once(messages, parameters)
             except NeedsRoom:
                 room.grow()
             except (errors.ModelAPIError, errors.UnexpectedModelBehavior) as error:
@@ -472,9 +472,7 @@ class LimitedModel(WrapperModel):
         """The only tool of a vote or a proposal shows more of the graph."""
         return bool(parameters.function_tools) and self._attempt.question.purpose not in ("vote", "propose")
 
-    async def _request_once(
-        self, messages: list[ModelMessage], parameters: ModelRequestParameters, longest: int
-    ) -> ModelResponse:
+    async def _request_once(self, messages: list[ModelMessage], parameters: ModelRequestParameters) -> ModelResponse:
         """Reserve the most that a request may cost, send it, and book what it has cost."""
         counted, text = _unsent(messages, parameters, self._attempt.question.instructions)
         prompt = counted + tokens_of(text)

@@ -58,14 +58,12 @@ class ReplayedModel(LimitedModel):
         self._step: AgentCallHandle | None = None
         self._recorded: ModelResponse | None = None
 
-    async def _request_once(
-        self, messages: list[ModelMessage], parameters: ModelRequestParameters, longest: int
-    ) -> ModelResponse:
+    async def _request_once(self, messages: list[ModelMessage], parameters: ModelRequestParameters) -> ModelResponse:
         self._body = _chat_body(self._attempt.question.instructions, self._conversation, parameters)
         self._step = self._recorded = None
         self._attempt.start_over()
         try:
-            response = await super()._request_once(messages, parameters, longest)
+            response = await super()._request_once(messages, parameters)
         except asyncio.CancelledError:
             await self._end(CallOutcome.SLOW, None, waits=False)
             raise
