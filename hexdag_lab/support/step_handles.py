@@ -73,7 +73,8 @@ class StepTracker:
         is_over_budget: Of a root: whether its `refusal` is by the limit for one item, so that it fails.
         questions: Those for which it has waited in place.
         receives: How many messages and silences its code has read.
-        repeated: Of a root in a queue: as `Repeats.count`; None once the lab has had to decide any of its steps.
+        repeated: Of a root: as `Repeats.count`; None once the lab has had to decide any of its steps.
+        repeated_looks: As `Repeats.looks`.
         was_paced: Of a root: whether a call has waited because of a rate limit.
         has_left_pace: Of a root: whether the caller of such a call has gone meanwhile.
         skips_pace: Of a root: whether its calls go at once, and their refusals go to the caller.
@@ -94,6 +95,7 @@ class StepTracker:
         self.questions: list[StepHandle] = []
         self.receives = 0
         self.repeated: int | None = 0
+        self.repeated_looks = 0
         self.was_paced = self.has_left_pace = self.skips_pace = False
         self.arrived: dict[str, float] = {}
         self.moved_at = self.began

@@ -66,6 +66,22 @@ def test_a_finished_agent_pays_one_call_for_each_note_also_beyond_its_calls(lab,
     assert executions(tmp_path / "witness") == {"search": 1, "order": 1}
 
 
+@pytest.mark.slow
+def test_a_late_note_makes_no_more_events_than_an_early_one(lab, serve, tmp_path):
+    endpoint = serve(with_euros)
+    run = started(lab, researcher(endpoint, shop(tmp_path)))
+    run.wait(60)
+    events = []
+    for number in range(9):
+        before = run.state.seq
+        run.steer("order", f"in euros, {number}")
+        assert run.wait(60)["order"] == "It costs 8,000 euros."
+        events.append(run.state.seq - before)
+    assert events[-1] <= events[4] + 2  # the end of a call may share a report with the next look, or not
+    assert (noted(endpoint)[-1], len(endpoint.asked), run.state.nodes["order"].calls.calls) == (9, 13, 13)
+    assert executions(tmp_path / "witness") == {"search": 1, "order": 1}
+
+
 def test_a_note_ends_a_loop_that_has_used_up_its_calls(lab, serve, tmp_path):
     endpoint = serve(lambda prompt: "Nothing." if "Stop" in prompt else searching(prompt))
     run = started(lab, researcher(endpoint, shop(tmp_path), calls=3))

@@ -245,10 +245,11 @@ class StepEnd:
 
 @record
 class Repeats:
-    """A pass of a case that has so far only repeated the first `count` steps of the one before, without any event."""
+    """A pass that has so far only repeated the first `count` steps of the one before, without any event."""
 
     place: StepPlace
     count: int
+    looks: int = 0  #: how many it has made up to the latest that its worker has answered
 
 
 @record

@@ -782,12 +782,15 @@ def _with_sub_agents(receipt: CallReceipt, handle: AttemptCallHandle, response: 
 
 
 def _repeating(trackers: list[StepTracker]) -> dict[StepTracker, Repeats]:
-    """Return those passes of restarted cases that have taken no new step yet."""
+    """Return those passes of nodes and of restarted cases that have taken no new step yet."""
     by_tracker = {}
     for tracker in trackers:
         place = tracker.place
-        if place is not None and place.lease > 1 and tracker is tracker.root and tracker.repeated is not None:
-            by_tracker[tracker] = Repeats(place, tracker.repeated)
+        if place is None or tracker is not tracker.root or tracker.repeated is None:
+            continue
+        is_of_node = not (place.stage or place.scope)
+        if is_of_node or place.lease > 1:
+            by_tracker[tracker] = Repeats(place, tracker.repeated, tracker.repeated_looks)
     return by_tracker
 
 

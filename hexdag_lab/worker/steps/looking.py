@@ -23,6 +23,10 @@ def look(scope: StepScope) -> list[str]:
         return list(task.notes.texts[:count])
     if calls.attempt.map_notes is not None:  # a new note starts the map again, so one item asks for all
         return list(calls.attempt.map_notes)
+    # While the lab journals no repeated step, it needs no look either. The last one makes it catch up.
+    if calls.repeated and not task.notes.is_outdated and number < task.notes.own.made - 1:
+        calls.repeated_looks = max(calls.repeated_looks, number + 1)
+        return list(task.notes.texts[: task.notes.own.count_at(number)])
 
     handle = scope.announce(kind="look", name=LOOK, number=number)
     try:

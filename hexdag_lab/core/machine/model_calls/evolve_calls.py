@@ -126,13 +126,14 @@ def _model_called(state: RunState, e: ev.ModelCalled) -> RunState:
     key = "" if reservation is None else reservation.key
     is_in_pass = reservation is not None and reservation.place is not None
     lost = reservation if e.is_lost else None
-    step = reservation.step if reservation is not None and e.source.is_walker else ""
+    may_be_repeated = e.source.is_walker or (is_in_pass and e.source.item is None)
+    step = reservation.step if reservation is not None and may_be_repeated else ""
     if e.source.payer:
         state = _charge_payer(state, e)
     state = _book(state, CallEntry(e.seq, e.at, e.version, e.source, e.call, lost, key, is_in_pass, step))
     if reservation is not None and not e.is_lost:
         state = _record_answer(state, reservation, e)
-    return _add_to_pass(state, e.source, e.call)
+    return add_to_pass(state, e.source, e.call)
 
 
 def _charge_payer(state: RunState, e: ev.ModelCalled) -> RunState:
@@ -154,7 +155,7 @@ def _book_bill(state: RunState, billed: CallReceipt) -> RunState:
     rec = state.nodes.get(source.node)
     if rec is None or not (rec.calls.estimated or rec.calls.unpriced):  # a new pass has begun without it
         return state
-    return _add_to_pass(_add_to_pass(state, source, old, -1), source, billed)
+    return add_to_pass(add_to_pass(state, source, old, -1), source, billed)
 
 
 def _record_answer(state: RunState, reservation: CallReservation, e: ev.ModelCalled) -> RunState:
@@ -201,7 +202,8 @@ def _note_step(state: RunState, call: CallReservation, receipt: CallReceipt, ori
     return state._replace(steps=note_unmarked(state.steps, source.node, asked, state.seq + 1)) if asked else state
 
 
-def _add_to_pass(state: RunState, source: CallSource, receipt: CallReceipt, times: int = 1) -> RunState:
+def add_to_pass(state: RunState, source: CallSource, receipt: CallReceipt, times: int = 1) -> RunState:
+    """Count a call among those behind its node's result, unless it is of an earlier attempt."""
     rec = state.nodes.get(source.node)
     if rec is None or receipt.error or not (source.is_walker or rec.fence == source.fence):
         return state
@@ -218,7 +220,7 @@ def book_agent_call(state: RunState, e: ev.AgentCalled) -> RunState:
     if not e.call.requests and not e.call.cost:  # its own limits have stopped it
         return _forget(state, receipt.id)
     state = _book(state, CallEntry(e.seq, e.at, state.version, source, receipt))
-    return _add_to_pass(state, source, receipt)
+    return add_to_pass(state, source, receipt)
 
 
 def source_of(e: ev.AgentCalled) -> CallSource:

@@ -32,7 +32,7 @@ class CallEntry(NamedTuple):
         lost: Its reservation, if its answer never came. A late receipt then replaces this entry.
         key: That of its request, which its retries have too; empty if it is never replayed.
         is_in_pass: Whether the record of steps places it. It lacks the calls of agents, and those of release 0.6.
-        step: For a call of a case, its key among the steps of its pass.
+        step: Its key among the steps of its pass; empty for an item of a map.
     """
 
     seq: int

@@ -53,7 +53,7 @@ class StepEnded(Event):
 
 @record
 class StepsRepeated(Event):
-    """A pass of a case has repeated the first `count` steps of the one before, and takes them over as its own."""
+    """A pass has repeated the first `count` steps of the one before, and takes them over as its own."""
 
     node: str
     place: StepPlace

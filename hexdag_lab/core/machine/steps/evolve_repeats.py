@@ -5,9 +5,11 @@ from __future__ import annotations
 from dataclasses import replace
 
 from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.model_calls.evolve_calls import add_to_pass
 from hexdag_lab.core.machine.state import RunState
 
 from .evolve_steps import scope_after
+from .note_restarts import after_repeats
 from .passes import ScopePass
 
 
@@ -26,4 +28,15 @@ def steps_repeated(state: RunState, e: ev.StepsRepeated) -> RunState:
             scope = scope._replace(progress=scope.progress.after_call(call.receipt, call.step, origin))
         current = current._replace(scope=scope)
     steps = current.stored(current.scope).steps
-    return state._replace(steps=steps._replace(entries=steps.entries.update(taken)))
+    state = state._replace(steps=steps._replace(entries=steps.entries.update(taken)))
+    if e.place.stage:
+        return state
+    return after_repeats(_with_calls_counted(state, e.node, earlier.steps[: e.count]), e.node, taken)
+
+
+def _with_calls_counted(state: RunState, node: str, ids: tuple[str, ...]) -> RunState:
+    """A node's figures have all the calls behind its result, as if none were replayed."""
+    fence = state.nodes[node].fence
+    for call in filter(None, map(state.ledger.entries.get, ids)):
+        state = add_to_pass(state, replace(call.source, fence=fence), call.receipt)
+    return state

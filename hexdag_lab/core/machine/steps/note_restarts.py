@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.machine import events as ev
@@ -72,6 +72,14 @@ def after_start(state: RunState, node: str) -> RunState:
         return state
     repeats = (*restarts.repeats, restarts.repeat_due)
     return _with_restarts(state, node, restarts._replace(repeat_due=0, repeats=repeats))
+
+
+def after_repeats(state: RunState, node: str, ids: Collection[str]) -> RunState:
+    """Return the state after a new pass has taken some steps over, and so knows of them."""
+    restarts = state.steps.note_restarts.get(node)
+    if restarts is None:
+        return state
+    return _with_restarts(state, node, restarts._replace(actions=restarts.actions.without(ids)))
 
 
 def after_given_results(state: RunState, nodes: Iterable[str]) -> RunState:

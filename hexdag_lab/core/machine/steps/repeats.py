@@ -1,16 +1,21 @@
-"""Answers the steps that a restarted case only repeats, without journaling each of them again.
+"""Answers the steps that a restarted case or node only repeats, without journaling each of them again.
 
-A conversation starts again after every long wait, so its journal would otherwise grow with the square of its length.
+A conversation starts again after every long wait, and a node after every note. So their journals would otherwise grow
+with the square of their length.
 
 As long as a new pass announces the very steps of the latest one, in their order, it gets their results, and nothing
 is journaled: its worker keeps the count. Before any other step, one `StepsRepeated` gives it those steps. From there on
 the usual rules decide. Nothing is ever run from here.
 
 So these steps are not marked as replayed. From a case's first question on, a restart does record its steps again.
+
+A node's worker answers the looks between those steps itself, except for the last one. That look ends the repeats, so a
+node that ends as before has its record complete.
 """
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import NamedTuple
 
 from hexdag_lab.core.machine import events as ev
@@ -23,6 +28,8 @@ from hexdag_lab.core.runs.steps import Repeats, StepGrant, StepIntent, StepPlace
 from .announced import grant_for
 from .passes import pass_id_of, short_digest, stamp_of
 from .record import ScopeRecord, StepEntry
+
+MAX_RECORDED_RESTARTS = 3  #: for notes. Up to here a node lists each replay, which programs of 0.10 may read
 
 
 class Repeated(NamedTuple):
@@ -38,14 +45,17 @@ class Repeated(NamedTuple):
     counts: tuple[int | None, ...]
 
 
+NO_REPEATS = Repeated({}, {}, ())
+
+
 def answer_repeats(step: Step, report: CallReport) -> Repeated:
-    """Call this before any intent of the report is decided."""
+    """Call this before any intent of a walker's report is decided."""
     steps = dict[str, StepGrant]()
     calls = dict[str, CallGrant]()
     counts = list[int | None]()
     for repeats in report.repeats:
         place = repeats.place
-        if (matched := _match(step.state, repeats, report)) is not None:
+        if (matched := _match(step.state, _latest_pass(step.state, place), repeats, report)) is not None:
             steps |= matched.steps
             calls |= matched.calls
             counts += matched.counts
@@ -56,6 +66,44 @@ def answer_repeats(step: Step, report: CallReport) -> Repeated:
         elif repeats.count and _latest_pass(step.state, place) is not None:
             step.emit(ev.StepsRepeated, node=place.stage, place=place, count=repeats.count)
     return Repeated(steps, calls, tuple(counts))
+
+
+def answer_repeats_of_node(step: Step, node: str, report: CallReport) -> Repeated:
+    """Call this before any intent of a running attempt's report is decided."""
+    state = step.state
+    (repeats,) = report.repeats
+    scope = _latest_pass_of_node(state, node, repeats.place)
+    has_only_looks = not report.intents and all(intent.kind == "look" for intent in report.steps.intents)
+    if scope is not None and has_only_looks and not repeats.count:  # looks before the first step are decided as usual
+        return NO_REPEATS._replace(counts=(0,))
+    if (matched := _match(state, scope, repeats, report)) is not None:
+        return matched
+    if repeats.count and not _has_begun(state, node, repeats.place):
+        step.emit(ev.StepsRepeated, node=node, place=repeats.place, count=repeats.count)
+    looks = state.nodes[node].notes.own
+    if repeats.looks > looks.reached:
+        look = repeats.looks - 1
+        step.emit(ev.NotesRead, node=node, version=state.version, look=look, count=looks.count_at(look))
+    return NO_REPEATS
+
+
+def _has_begun(state: RunState, node: str, place: StepPlace) -> bool:
+    return state.steps.scope(node, place.scope).pass_id >= pass_id_of(state, node, place)
+
+
+def _latest_pass_of_node(state: RunState, node: str, place: StepPlace) -> ScopeRecord | None:
+    """Return the record of a node's own scope, if a pass may repeat it: only notes or a crash have come between."""
+    scope = state.steps.scope(node, place.scope)
+    if state.steps.of_node(node).stamp.notes <= MAX_RECORDED_RESTARTS or scope.pass_id > pass_id_of(state, node, place):
+        return None
+    looks = state.nodes[node].notes.own
+    if looks.reached >= looks.made and not _has_begun(state, node, place):  # no look would end the repeats
+        return None
+    # A checkpoint saves how far the journal says that the pass has come.
+    if scope.saved is not None or place.is_resumed or state.nodes[node].saved is not None:
+        return None
+    stamp = stamp_of(state, node, place)
+    return scope if replace(scope.stamp, notes=stamp.notes) == stamp else None
 
 
 def _latest_pass(state: RunState, place: StepPlace) -> ScopeRecord | None:
@@ -86,10 +134,9 @@ def _held_back(state: RunState, place: StepPlace, report: CallReport) -> dict[st
     return {id_: CallGrant("wait") for id_ in ids if id_ not in state.ledger.open and id_ not in state.ledger.entries}
 
 
-def _match(state: RunState, repeats: Repeats, report: CallReport) -> Repeated | None:
+def _match(state: RunState, scope: ScopeRecord | None, repeats: Repeats, report: CallReport) -> Repeated | None:
     """Return the answers to all intents of one pass; None unless they are the next steps of the latest one."""
     place = repeats.place
-    scope = _latest_pass(state, place)
     if scope is None or not state.ledger.models.replay:
         return None
     of_steps = [intent for intent in report.steps.intents if intent.place == place]

@@ -35,8 +35,10 @@ def reply_to_report(
     of_steps: Sequence[StepGrant] = (),
     items: int | ItemLease = 1,
     fence: int = 0,
+    *,
+    repeats: tuple[int | None, ...] = (),
 ) -> None:
     """Reply to a report. A shard waits for that under its own `fence`."""
     pace = None if m.pace is None else paced_nodes.decide_pace(step, m, m.pace)
-    reply = Grants(tuple(grants), tuple(of_steps), items, pace)
+    reply = Grants(tuple(grants), tuple(of_steps), items, pace, repeats=repeats)
     step.act(ef.Answer(m.worker, m.node, fence or m.fence, m.number, reply))

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.execution import maps, shards
@@ -10,6 +12,7 @@ from hexdag_lab.core.machine.notes.looks import decide_look
 from hexdag_lab.core.machine.proposals.apply_proposal import voters
 from hexdag_lab.core.machine.proposals.kinds import rules_for
 from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.runs.model_calls import CallGrant
 from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.core.runs.shards import ItemLease
 from hexdag_lab.core.runs.steps import NO_STEPS, StepGrant, StepIntent, StepReport
@@ -21,6 +24,7 @@ from .passes import may_be_outdated, pass_id_of
 from .planned_calls import DryRunCall
 from .receives import AnnouncedReceive
 from .renamed_keys import AnnouncedKey
+from .repeats import NO_REPEATS, Repeated, answer_repeats_of_node
 from .replies import reply_to_report
 from .skipped_calls import skip_if_outdated
 from .tool_calls import AnnouncedCall
@@ -34,11 +38,12 @@ def on_report(step: Step, sent: ms.CallsReported) -> None:
     m = shards.as_of_node(step, sent) if is_spread else sent
     report = m.report.steps
     _record_ends(step, m)
-    of_models = grants.decide_report(step, m)
-    of_steps = [_decide(step, m, intent) for intent in report.intents]
+    repeated = _answer_repeats(step, m)
+    of_models = _decide_calls(step, m, repeated.calls)
+    of_steps = [repeated.steps.get(intent.id) or _decide(step, m, intent) for intent in report.intents]
     items = _decide_items(step, m)
     _follow_new_list(step)
-    reply_to_report(step, m, of_models, of_steps, items, sent.fence)
+    reply_to_report(step, m, of_models, of_steps, items, sent.fence, repeats=repeated.counts)
     if m is sent:
         counts = (report != NO_STEPS or m.node in step.state.steps.parked) and _is_running(step, m)
     else:  # also if the shard has ended with this report
@@ -48,6 +53,21 @@ def on_report(step: Step, sent: ms.CallsReported) -> None:
         _apply_early_approvals(step)
         waits.wake_decided(step, report.waiting)
         waits.note_idle(step, m.node, is_idle=shards.note_idle(step, m))
+
+
+def _answer_repeats(step: Step, m: ms.CallsReported) -> Repeated:
+    if len(m.report.repeats) != 1 or not _is_running(step, m):
+        return NO_REPEATS
+    return answer_repeats_of_node(step, m.node, m.report)
+
+
+def _decide_calls(step: Step, m: ms.CallsReported, repeated: dict[str, CallGrant]) -> list[CallGrant]:
+    """Answers the model calls of a report, in their order. `repeated` has the answers that are known already."""
+    if not repeated:
+        return grants.decide_report(step, m)
+    others = tuple(intent for intent in m.report.intents if intent.id not in repeated)
+    granted = iter(grants.decide_report(step, replace(m, report=replace(m.report, intents=others))))
+    return [repeated.get(intent.id) or next(granted) for intent in m.report.intents]
 
 
 def _decide_items(step: Step, m: ms.CallsReported) -> int | ItemLease:
