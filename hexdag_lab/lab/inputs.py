@@ -2,18 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Iterable, Mapping
+from collections.abc import Callable, Collection, Container, Iterable, Mapping
 from typing import Any
 
+from hexdag_lab.agents import Agent
 from hexdag_lab.core.base.encoding import composed
 from hexdag_lab.core.base.errors import NotAllowed, Refused, SchemaError, UnboundParameter
 from hexdag_lab.core.base.limits import large_graph
+from hexdag_lab.core.dag.answer import GOAL_TASK
 from hexdag_lab.core.dag.dag import Dag, unbound_params
 from hexdag_lab.core.dag.formats.untyped import argument, fitted
 from hexdag_lab.core.dag.node import NodeSpec
-from hexdag_lab.core.dag.tasks import is_task
+from hexdag_lab.core.dag.tasks import is_task, task
 from hexdag_lab.core.dag.wiring import MANY
 from hexdag_lab.core.proposals.turn import MAX_MESSAGE
+from hexdag_lab.core.runs.inputs import names_no_input
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.runtime.publish.run_view import RunView
 
@@ -29,6 +32,24 @@ def checked_goal(goal: object) -> str:
     if len(goal) > MAX_MESSAGE:
         raise ValueError(f"the goal has {len(goal):,} characters; the limit is {MAX_MESSAGE:,}. Pass data as inputs=")
     return goal.strip()
+
+
+def graph_for_goal(goal: str, agents: Collection[Agent]) -> Dag:
+    """Return the graph of a run that has only a goal: empty, or one task if a single agent computes and none plans."""
+    analysts = _computing_agents(agents)
+    if len(analysts) != 1 or any(agent.plans for agent in agents):
+        return Dag.of()
+    return Dag.of(task(analysts[0], checked_goal(goal), name=GOAL_TASK))
+
+
+def has_task_for_all_inputs(dag: Dag, agents: Collection[Agent]) -> bool:
+    """Whether a task gets all inputs of the run, so that none can be a typo."""
+    analysts = _computing_agents(agents)
+    return any(entry.spec.agent in analysts and names_no_input(entry) for entry in dag.entries.values())
+
+
+def _computing_agents(agents: Iterable[Agent]) -> list[str]:
+    return [agent.id for agent in agents if getattr(agent.run, "computes", False) is True]
 
 
 def check_start(

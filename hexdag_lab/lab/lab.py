@@ -78,7 +78,7 @@ from .done_when import ship_done_when
 from .drafts import draft as draft_api
 from .dry_runs import check_may_start_real_run, check_same_kind
 from .idle_owners import warn_of_idle_owners
-from .inputs import check_start, checked_goal
+from .inputs import check_start, checked_goal, graph_for_goal, has_task_for_all_inputs
 from .kernel import current_shell, in_kernel, keep_app_globals, public_names
 from .notebook import live_inputs, live_options
 from .notebook import own_run as own_runs
@@ -339,11 +339,12 @@ class Lab:
         if dag is None:
             if goal is None:
                 raise TypeError('start takes a Dag or a goal: lab.start(hx.Dag.of(…)), or lab.start(goal="…")')
-            dag = Dag.of()
+            dag = graph_for_goal(goal, self._connection.agents.values())
         if not isinstance(dag, Dag):
             raise TypeError(f"start takes a Dag, not {type(dag).__name__}: hx.Dag.of(…)")
         connection, now, given = self._connection, with_current_code(dag), inputs or {}
         is_planned = goal is not None or any(agent.plans for agent in connection.agents.values())
+        is_planned = is_planned or has_task_for_all_inputs(now, connection.agents.values())
         by_name = {composed(name): value for name, value in given.items()}
         check_start(now, by_name, schedule, {EXECUTOR, *self.agents}, is_planned=is_planned)
         file = defining_file(dag)

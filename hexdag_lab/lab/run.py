@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Literal, Self, Unpack
 from hexdag_lab.agents import Agent, name_of
 from hexdag_lab.core.base import screens
 from hexdag_lab.core.base.encoding import composed
-from hexdag_lab.core.base.errors import DagError, Refused, SchemaError, UnknownNode
+from hexdag_lab.core.base.errors import DagError, Refused, SchemaError, StaleWarning, UnknownNode
 from hexdag_lab.core.base.safe_text import safe
 from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.wording import first_few
@@ -41,6 +41,7 @@ from hexdag_lab.core.dag.options import Amount, exact
 from hexdag_lab.core.dag.structure.entry import existing_nodes
 from hexdag_lab.core.dag.tasks import is_task, task_of
 from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.answers import why_words_are_stale
 from hexdag_lab.core.machine.events import AnyEvent, ResultsPruned, VersionCommitted
 from hexdag_lab.core.machine.evolve import replayed
 from hexdag_lab.core.machine.execution import pruning
@@ -437,6 +438,19 @@ class Run:
         value = view.result(node)
         warn_of_outdated(view, [node])
         return value
+
+    def explanation(self, node: NodeRef) -> str:
+        """Return the words with which an agent that computes has answered a node.
+
+        If they were written for other inputs, other code or another result, a `StaleWarning` says so.
+        """
+        value, name = self.result(node), self._known(node)
+        answer = self.dag.nodes[name].answer
+        if answer is None:
+            return str(value)
+        if why := why_words_are_stale(self.state, name):
+            warnings.warn(f"the words of {name} were written for {why}", StaleWarning, stacklevel=2)
+        return answer.words
 
     def results(self) -> dict[str, Any]:
         """Return the results so far, by node. If some are outdated, a `StaleWarning` says why."""
@@ -1640,6 +1654,8 @@ class Run:
             `code` also has the helpers and constants. For a task, it is the call of `hx.task`.
         """
         spec = self.dag.nodes.get(node_name(node))
+        if spec is not None and spec.answer is not None:
+            return spec.answer.source
         if spec is not None and (task := task_of(spec)):
             return f"hx.task({task.agent!r}, {masked_words(task.text)!r}, title={task.title!r})\n"
         text = source_change.source_of(spec, self._connection.shipping) if spec is not None else ""

@@ -28,10 +28,12 @@ from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.machine.events import UNHOOKED, AnyEvent
 from hexdag_lab.core.machine.execution.holds import is_about_nodes
+from hexdag_lab.core.runs.sandbox import Sandbox
 from hexdag_lab.core.votes.agent import Role
 from hexdag_lab.lab import Run
 
 from .asking import GRACE
+from .computing.computes import DOES, Computes
 from .proposing.drafting import Occasion, draft_change
 from .proposing.occasions import WORD, Proposes, Replies
 from .proposing.prompts import (
@@ -161,6 +163,8 @@ class LLMAgent(Agent):
     calls: int = field(default=25, kw_only=True)
     instructions: str = field(default="", kw_only=True)
     settings: Mapping[str, Any] | None = field(default=None, kw_only=True, repr=False)  # a header may have a key
+    python: bool = field(default=False, kw_only=True)
+    sandbox: Sandbox | bool = field(default=True, kw_only=True)
     catalogued: bool = field(default=True, init=False)
     mind: Mind = field(init=False, repr=False)
 
@@ -228,7 +232,11 @@ class LLMAgent(Agent):
         self.tools = checked_tools(self.id, self.tools or ())
         if type(self.calls) is not int or self.calls < 1:
             raise SchemaError(f"{self.id}: calls must be a whole number, 1 or more, not {self.calls!r}")
-        if self.runs and self.run is None:
+        if self.runs and self.run is None and self.python:
+            self.does = self.does or DOES
+            sandbox = self.sandbox if isinstance(self.sandbox, Sandbox) else Sandbox() if self.sandbox else None
+            self.run = Computes(mind, self.id, self.does, self.tools, self.calls, sandbox)
+        elif self.runs and self.run is None:
             is_worker = bool(self.does or self.tools)
             self.run = Works(mind, self.id, self.does, self.tools, self.calls) if is_worker else Runs(mind)
         elif self.tools and not isinstance(self.run, Works):

@@ -111,6 +111,18 @@ def original(value: Any) -> Original | UncopiedValue:
     return Original(codec, data, tuple(beside), tuple(map(layout_of, beside)))
 
 
+def plain_original(value: Any) -> Original | UncopiedValue:
+    """Like `original`, but as plain data if possible. Unlike a pickle, that has the same digest for equal values."""
+    from . import plain  # loads numpy, which is slow
+
+    if (data := values.as_json(value)) is not None:
+        return Original("json", data)
+    try:
+        return Original("plain", plain.dumps(value))
+    except plain.NotPlain:
+        return original(value)
+
+
 def _copied(buffer: Any) -> Any:
     from .memory import copied
 

@@ -22,6 +22,7 @@ from hexdag_lab.core.base.errors import DagError, HexdagError, NoRetry, SchemaEr
 from hexdag_lab.core.base.field_types import brief, builtin, checked_as, encodable
 from hexdag_lab.core.base.limits import long_reason
 from hexdag_lab.core.base.titles import as_title
+from hexdag_lab.core.dag.answer import Answer
 from hexdag_lab.core.dag.changeset import Changeset, NodeChange
 from hexdag_lab.core.dag.code.source.capture import source_of_node
 from hexdag_lab.core.dag.code.source.definitions import Definition
@@ -33,7 +34,7 @@ from hexdag_lab.core.runs.agent_calls import Call
 from hexdag_lab.core.runs.attempt import Task, content_of
 from hexdag_lab.core.runs.planners import PlannerPast
 from hexdag_lab.core.runs.question import Ask, Question, find_repeated
-from hexdag_lab.core.runs.run import Bookmark
+from hexdag_lab.core.runs.run import Bookmark, Tried
 from hexdag_lab.model_calls.recorder import current_recorder
 from hexdag_lab.pickling.ship import pack
 from hexdag_lab.pickling.tool_marks import with_tools
@@ -309,6 +310,23 @@ class RunContext:
             by, node = self.task.proposer, self.task.node
             message = Propose(time.time(), id_, shipped, by, why, priority, in_reply_to=old, cause=node, node=node)
             self._send(replace(message, portable=portable_digest(as_made), title=title))
+        return Proposed(id_, decided)
+
+    def propose_answer(self, answer: Answer, tried: Tried, title: str) -> Proposed:
+        """Propose that this node gets an answer, whose result is `tried`.
+
+        :meta private:"""
+        self._scope.raise_if_ended()
+        task = self.task
+        # A later attempt that replays the conversation finds the same proposal.
+        content = sha256(answer.identity()).hexdigest()[:12]
+        id_ = self._earlier.proposal_id(_key(f"answer-{task.sees}-{answer.number}-{content}"))
+        decided = (task.decisions or {}).get(id_)
+        if decided is None:
+            spec = self.dag.nodes[task.node].but(answer=answer)
+            change = Changeset.on(self.dag).replace_node(task.node, spec, running="restart")
+            message = Propose(time.time(), id_, change, task.proposer, answer.words, cause=task.node, node=task.node)
+            self._send(replace(message, portable=portable_digest(change), title=as_title(title), tried=tried))
         return Proposed(id_, decided)
 
     def _own_definitions(self) -> tuple[Definition, ...]:

@@ -36,7 +36,7 @@ from hexdag_lab.pickling.ship import LoadedCode, load, parameters_of, traits_of
 from hexdag_lab.scores.metrics import Metrics
 from hexdag_lab.serialization import case_offers, stored, values
 from hexdag_lab.serialization.content_ids import ContentIds
-from hexdag_lab.serialization.original import Original, UncopiedValue
+from hexdag_lab.serialization.original import Original, UncopiedValue, plain_original
 from hexdag_lab.serialization.poll_copies import pack_copy
 
 from .agent_node import Given
@@ -70,6 +70,7 @@ from .process.timeout import RunningCall, call_with_timeout
 from .reporter.attempt_calls import AttemptCalls
 from .safepoint import AttemptMoved, SafePoints, driven
 from .services import WorkerServices as WorkerServices
+from .services import current_services
 from .showing import SMALL_PREVIEW, Showing
 from .source import SourceText
 from .steps.dry_guards import guarding
@@ -250,7 +251,7 @@ class _Attempt:
                 value = None  # as an ordinary result, it would stay on disk for every poll
                 # Keep the default (None), but turn the node's own preview function off: it would only get that None.
                 preview = None if preview is None else False
-            result = _hold_result(value, services)
+            result = _hold_result(value, services) if task.computation is None else plain_original(value)
             showing = Showing(cell, services.keep)
             showing.begin(value, result, preview, ctx.metrics)
         # The result's buffers are copied later if anything still refers to them. So drop the value, and the inputs,
@@ -602,6 +603,8 @@ def call_in_time(
     Time spent on imports or on waiting for people does not count towards the timeout.
     """
     context = copy_context()  # with a timeout, the call runs on another thread, which needs these context variables
+    if task.computation is not None:
+        context.run(current_services.set, services)
     import_clock = clock.get()
     slot_claim = services.seat or SlotClaim(function_of(task))  # there is no `seat` outside of a pool
     # `running` can stop the call. `Awaiting` tells the shared event loop how to treat the call, if it is async.

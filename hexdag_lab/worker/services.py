@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextvars import ContextVar
 from typing import Any, NamedTuple
 
 from hexdag_lab.core.dag.dag import Dag
@@ -59,5 +60,8 @@ class WorkerServices(NamedTuple):
     ask_directly: Callable[[str, CallsReported], Grants | None] | None = None  #: see `DirectLine.ask`
     wrap_link: Callable[[LabLink], LabLink] = lambda link: link  #: see `DryJob`
 
+
+#: Those of the running attempt, if its node computes. It starts sandboxes with them.
+current_services: ContextVar[WorkerServices] = ContextVar("hexdag_lab_services")
 
 Services = WorkerServices  # its name until 0.8

@@ -24,6 +24,7 @@ from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.limits import check_params
 
 from . import sweep as sweeps
+from .answer import Answer
 from .code.identity.assigned_globals import assigned_globals
 from .code.identity.definition_source import source_of
 from .code.identity.function_code import Code, Param, Shape, code_of
@@ -116,6 +117,7 @@ class NodeSpec:
     order: bytes | None = field(default=None, repr=False, kw_only=True)  # of the dicts in `params`: see `order_of`
     source: NodeSource | None = field(default=None, repr=False, kw_only=True)  # the text of the code in `blob`
     preview_set_by: Literal["node", "lab"] = field(default="node", repr=False, kw_only=True)  # see `hides_result`
+    answer: Answer | None = field(default=None, repr=False, kw_only=True)  # of its agent, if that computes
     _data: FrozenDict[Any] | None = field(default=None, repr=False)  # `params` as data
     _digest: bytes | None = field(default=None, repr=False)
     _placed: NodeSpec | None = field(default=None, repr=False)  # the same without `deps`
@@ -272,6 +274,8 @@ class NodeSpec:
             shared += canonical(("inputs", self.inputs))
         if self.setup is not None:
             shared += canonical(("setup", self.setup.code.digest))
+        if self.answer is not None:
+            shared += self.answer.identity()
         return joined(canonical(self.name), canonical(self.data) + (self.order or b""), shared)
 
     def after(self, *names: Any) -> NodeSpec:
@@ -801,7 +805,7 @@ def names_of(values: Any) -> tuple[str, ...]:
 _LIVE_PARTS = attrgetter("fn", *CALLBACKS, *MODELS)
 _GET_ALL = attrgetter(*NodeSpec.__slots__)
 _PUT_ALL = [getattr(NodeSpec, name).__set__ for name in NodeSpec.__slots__]
-_NO_OPTIONS = {"fn", "code", "blob", "order", "source", "inputs", "preview_set_by"}
+_NO_OPTIONS = {"fn", "code", "blob", "order", "source", "inputs", "preview_set_by", "answer"}
 _OPTIONS = frozenset(f.name for f in fields(NodeSpec) if f.name[0] != "_") - _NO_OPTIONS
 DEFAULTS: Mapping[str, Any] = {
     f.name: f.default if f.default_factory is MISSING else f.default_factory() for f in fields(NodeSpec)

@@ -38,7 +38,7 @@ from hexdag_lab.core.runs.question import Ask
 from hexdag_lab.core.runs.ratings import CaseCheck, CheckFunction, Rating
 from hexdag_lab.core.runs.region import Reach
 from hexdag_lab.core.runs.reuse import Found
-from hexdag_lab.core.runs.run import Bookmark, Failure, Outcome
+from hexdag_lab.core.runs.run import Bookmark, Failure, Outcome, Tried
 from hexdag_lab.core.runs.sandbox import Denial, Measure
 from hexdag_lab.core.runs.steps import StepIntent
 from hexdag_lab.core.runs.value import ValueRef
@@ -291,6 +291,7 @@ class Propose(_Sent):
     title: str = field(default="", kw_only=True)
     answers: tuple[int, ...] = field(default=(), kw_only=True)
     edits: str = field(default="", kw_only=True)
+    tried: Tried | None = field(default=None, kw_only=True)  #: the result of the answer that a node proposes
 
 
 @record

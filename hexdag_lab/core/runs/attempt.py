@@ -10,6 +10,7 @@ from hexdag_lab.core.base.speedups import wide
 from hexdag_lab.core.dag.changeset import Changeset
 
 from .attempt_kind import AttemptKind
+from .computation import AnswerAbove, Computation
 from .dry_run import DryRun
 from .files import LabLocation
 from .items import MapInstructions
@@ -126,6 +127,10 @@ class Task(NamedTuple):
     # -- A node that is no map: what follows if it fails
     retries_left: int = 0
     retry_on: tuple[str, ...] | None = None
+
+    # -- A node: answers with code
+    computation: Computation | None = None  # if its agent computes, or it has an answer
+    answers_above: tuple[AnswerAbove, ...] = ()  # if an agent runs it
 
     @property
     def id(self) -> AttemptId:

@@ -7,13 +7,21 @@ from collections.abc import Mapping
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.dag import Dag, Entry
+from hexdag_lab.core.dag.tasks import is_task
 
 from .value import ValueRef
 
 
 def taken(entry: Entry, inputs: Mapping[str, ValueRef]) -> list[str]:
     """Return the inputs that fill a node's parameters: "node.param", or "param" if nothing else fills it."""
+    if entry.spec.answer is not None and names_no_input(entry):
+        return list(inputs)
     return list(taken_by_parameter(entry, inputs).values())
+
+
+def names_no_input(entry: Entry) -> bool:
+    """Whether a node is a task that names neither a node nor an input. If its agent computes, it gets all inputs."""
+    return is_task(entry.spec) and not entry.wires and not entry.spec.inputs
 
 
 def taken_by_parameter(entry: Entry, inputs: Mapping[str, object]) -> dict[str, str]:

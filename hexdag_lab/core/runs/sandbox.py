@@ -6,7 +6,7 @@ import json
 import re
 import shlex
 from collections.abc import Collection, Iterable, Iterator
-from dataclasses import replace
+from dataclasses import asdict, replace
 from typing import Any, NamedTuple, Protocol
 
 from hexdag_lab.core.base.codec import record
@@ -115,6 +115,11 @@ class Sandbox:
             f"{size(self.memory)} of memory" if self.memory else "half of the machine's memory",
         )
         return tuple(filter(None, phrases))
+
+
+def arguments_of(sandbox: Sandbox | None) -> FrozenDict[Any] | None:
+    """Return a sandbox as plain data, which is how an `Answer` keeps it."""
+    return None if sandbox is None else FrozenDict(asdict(sandbox))
 
 
 @record

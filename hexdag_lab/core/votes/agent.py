@@ -12,6 +12,7 @@ from typing import Any, Literal
 from hexdag_lab.core.base.codec import enum, record
 from hexdag_lab.core.base.limits import MOST_PROPOSALS, MOST_PROPOSED
 from hexdag_lab.core.dag.options import exact
+from hexdag_lab.core.runs.sandbox import Sandbox
 
 from .ballot import Choice
 
@@ -137,6 +138,8 @@ class Seat:
     acts_unasked: bool = field(default=False, repr=False, kw_only=True)
     conditional_tools: tuple[str, ...] = field(default=(), repr=False, kw_only=True)
     runs_by: str = field(default="", repr=False, kw_only=True)
+    computes: bool = field(default=False, repr=False, kw_only=True)  #: it answers with code, as with `python=True`
+    sandbox: Sandbox | None = field(default=None, repr=False, kw_only=True)  #: for that code; None: it is turned off
 
     @property
     def is_built_in(self) -> bool:

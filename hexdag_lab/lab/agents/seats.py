@@ -73,7 +73,8 @@ def seat_of(agent: Agent, shipping: Shipping, keys: Keys, desk: str = "") -> Sea
         conditional_tools=tuple(getattr(agent.run, "conditional_tools", ())),
         desk=desk if is_called else "", never_votes=never_votes, **_silence(agent),
         does=encodable(masked_text(agent.does)), acts_unasked=getattr(agent.run, "acts_unasked", False) is True,
-        runs_by=_runs_by(agent.run),
+        runs_by=_runs_by(agent.run), computes=getattr(agent.run, "computes", False) is True,
+        sandbox=agent.run.sandbox if getattr(agent.run, "computes", False) is True else None,
     )  # fmt: skip
 
 

@@ -7,7 +7,7 @@ journal, and pays only for what it had not reached.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import AsyncExitStack
 from typing import Any
 
@@ -22,9 +22,19 @@ from .note_reader import NoteReader, notes_text
 from .task_model import TaskModel
 from .task_tools import TaskTools, actions_among, toolset_of
 
+Review = Callable[[Any], Awaitable[str]]
+"""Gets an answer, and returns what the model is told next; empty if that answer is the result."""
+
 
 async def work(
-    mind: Mind, question: ModelQuestion, name: str, tools: Sequence[Any], calls: int, reader: NoteReader
+    mind: Mind,
+    question: ModelQuestion,
+    name: str,
+    tools: Sequence[Any],
+    calls: int,
+    reader: NoteReader,
+    *,
+    review: Review | None = None,
 ) -> Any:
     """Let the model of the agent `name` call tools until it answers, and return that answer.
 
@@ -44,7 +54,7 @@ async def work(
             toolsets=[TaskTools(toolset_of(tools), answers)] if tools else [],
         )
         try:
-            output = await _converse(agent, question.prompt, reader, answers)
+            output = await _converse(agent, question.prompt, reader, answers, review)
         except UnexpectedModelBehavior as error:
             cause = error.message.partition(". Consider raising")[0]  # that advice names options of pydantic-ai
             text = f"{name} gave no valid answer: {cause}; raise retries, or use a stronger model"
@@ -53,7 +63,9 @@ async def work(
     return output
 
 
-async def _converse(agent: Agent[None, Any], prompt: str, reader: NoteReader, answers: AnswerCalls) -> Any:
+async def _converse(
+    agent: Agent[None, Any], prompt: str, reader: NoteReader, answers: AnswerCalls, review: Review | None
+) -> Any:
     """Look at the notes before each request and after each answer, and go on until an answer has followed them all."""
     history: list[ModelMessage] = []
     while True:
@@ -66,10 +78,11 @@ async def _converse(agent: Agent[None, Any], prompt: str, reader: NoteReader, an
                     answers.expect(node.model_response.tool_calls)
                 node = await run.next(node)
         assert run.result is not None
-        if not (notes := reader.look()):
-            return run.result.output
         history = run.result.all_messages()
-        prompt = f"{notes_text(notes)}\n\nNow answer again, with the whole result."
+        if notes := reader.look():
+            prompt = f"{notes_text(notes)}\n\nNow answer again, with the whole result."
+        elif review is None or not (prompt := await review(run.result.output)):
+            return run.result.output
 
 
 def _output_type(mind: Mind, form: Any, *, has_tools: bool) -> Any:

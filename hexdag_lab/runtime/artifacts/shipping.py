@@ -41,6 +41,7 @@ from hexdag_lab.core.dag.node import NodeSpec, all_current, current, live_parts
 from hexdag_lab.core.machine.execution.pruning import PRUNED
 from hexdag_lab.core.machine.queues.listing import is_listing
 from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.core.runs.computation import RUNS_ANSWER
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.studies import node_prompts
 from hexdag_lab.core.votes.policies.custom import named, own_parts
@@ -407,10 +408,17 @@ class Shipping:
         if known is not None and self.at_hand(known):
             return known
         loaded = load(self.code(code), code.partition(".")[0])
-        own = given_to(loaded.fn, self.load_function(runs))
+        own = given_to(loaded.fn, self._run_function(runs))
         packed = pack_value((own, *loaded[1:]), "a node that is assigned to an agent", setup=loaded.setup)
         reference = self._given[code, runs] = self._put(packed)
         return reference
+
+    def _run_function(self, runs: str) -> Callable[..., Any]:
+        if runs != RUNS_ANSWER:
+            return self.load_function(runs)
+        from hexdag_lab.worker.sandbox.answers import run_answer  # most runs need no sandbox
+
+        return run_answer
 
     def load_function(self, reference: str) -> Callable[..., Any]:
         """Load the function of a reference."""

@@ -23,6 +23,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.rules import NewRules
 from hexdag_lab.core.proposals.steer import Move
 from hexdag_lab.core.runs.model_calls import CallReport
+from hexdag_lab.core.runs.run import Tried
 from hexdag_lab.core.runs.steps import StepEnd
 from hexdag_lab.runtime.artifacts.shipping import Shipping
 from hexdag_lab.runtime.journal.agent_keys import Keys, admitted
@@ -63,7 +64,10 @@ def admit(
         # neither comes from one of the lab's own workers, so its code is sealed.
         case ms.Propose() if item.reply is None and not item.command:
             sealed_change = shipping.sign(message.changeset)
-            return _sign_or_verify(replace(message, changeset=sealed_change), state, item, keys)
+            message = replace(message, changeset=sealed_change, tried=_sealed_try(message.tried, shipping))
+            return _sign_or_verify(message, state, item, keys)
+        case ms.Propose() if message.tried is not None:  # only a worker knows what code has returned
+            return _sign_or_verify(replace(message, tried=None), state, item, keys)
         case _ if isinstance(message, Signable):
             return _sign_or_verify(message, state, item, keys)
     return message
@@ -97,6 +101,12 @@ def _sealed_report(report: CallReport, shipping: Shipping) -> CallReport:
         report = replace(report, of_map=replace(report.of_map, items=items))
     ends = tuple(_sealed(end, shipping) for end in report.steps.ends)
     return replace(report, steps=replace(report.steps, ends=ends))
+
+
+def _sealed_try(tried: Tried | None, shipping: Shipping) -> Tried | None:
+    if tried is None or tried.result is None:
+        return tried
+    return replace(tried, result=shipping.seal(tried.result))
 
 
 def _sealed(end: StepEnd, shipping: Shipping) -> StepEnd:

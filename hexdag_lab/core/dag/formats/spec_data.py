@@ -13,7 +13,7 @@ from functools import lru_cache
 from operator import attrgetter
 from typing import Any
 
-from hexdag_lab.core.base.codec import decode_data, encode_data, register
+from hexdag_lab.core.base.codec import decode, decode_data, encode, encode_data, register
 from hexdag_lab.core.base.errors import DagError, SchemaError
 from hexdag_lab.core.dag.code.identity.function_code import Code, Param
 from hexdag_lab.core.dag.code.signature.callback import Callback
@@ -31,7 +31,7 @@ _PLAIN_DEFAULTS = tuple(DEFAULTS[name] for name in PLAIN_FIELDS)
 _FIELDS = frozenset(
     {"!", "name", "code", "params", "requires", "after", "cost", "in_model", "out_model", *CALLBACKS, *PLAIN_FIELDS}
 ) | {"inputs"}
-_OF_RECORDS = frozenset({"ordered", "source", "sources", "hidden"})  #: fields that only the journal has
+_OF_RECORDS = frozenset({"ordered", "source", "sources", "hidden", "answer"})  #: fields that only the journal has
 
 
 def code_to_data(code: Code) -> dict[str, Any]:
@@ -71,7 +71,7 @@ def spec_to_data(
     if sources is not None and spec.source is not None:
         data["source"] = sources.index(spec.source)
     if is_record:
-        data |= _marks_for_journal(spec)
+        data |= _only_for_journal(spec)
     if spec.requires:
         data["requires"] = sorted(spec.requires)
     if spec.deps:
@@ -93,9 +93,12 @@ def spec_to_data(
     return data
 
 
-def _marks_for_journal(spec: NodeSpec) -> dict[str, bool]:
+def _only_for_journal(spec: NodeSpec) -> dict[str, Any]:
     marks = {"ordered": spec.order, "hidden": spec.hides_result}
-    return {name: True for name, is_set in marks.items() if is_set}
+    data: dict[str, Any] = {name: True for name, is_set in marks.items() if is_set}
+    if spec.answer is not None:
+        data["answer"] = encode(spec.answer)
+    return data
 
 
 Fit = Callable[[dict[str, Any], Code, str], dict[str, Any]]
@@ -128,6 +131,7 @@ def spec_from_data(
             order=None if from_file or data.get("ordered") else b"",
             source=sources[data["source"]] if "source" in data else None,
             preview=False if data.get("hidden") else None,
+            answer=decode(data["answer"]) if "answer" in data and not from_file else None,
             **more,
         )
     except DagError:

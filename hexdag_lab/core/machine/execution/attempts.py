@@ -21,9 +21,11 @@ from hexdag_lab.core.base.speedups import last_answer
 from hexdag_lab.core.dag.dag import Entry
 from hexdag_lab.core.dag.keys import item_key, reusable
 from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.dag.wiring import MANY
 from hexdag_lab.core.machine import effects as ef
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.answers import answers_above, computation_of, computes, takes_all_inputs
 from hexdag_lab.core.machine.budget.limits import Purse, purse
 from hexdag_lab.core.machine.discussion.goal_checks import follow_goal, needs_call
 from hexdag_lab.core.machine.notes.looks import has_missed_note, start_again
@@ -37,6 +39,7 @@ from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.machine.steps.earlier import earlier_steps
 from hexdag_lab.core.proposals.proposal import ProposalState
 from hexdag_lab.core.runs.attempt import Input, Task, content_of
+from hexdag_lab.core.runs.computation import RUNS_ANSWER
 from hexdag_lab.core.runs.items import MapInstructions
 from hexdag_lab.core.runs.model_calls import DEFAULT_MODELS, CallSettings
 from hexdag_lab.core.runs.region import Reach, regions_of
@@ -249,7 +252,7 @@ def _needs_finished_upstreams(state: RunState, spec: NodeSpec) -> bool:
     Such a node saves items, acts on the world, or may have a cached result. Or it would hold a lease, or a place in
     its lane, that others could use while it waits.
     """
-    if spec.each is not None or is_source(state, spec.name):
+    if spec.each is not None or is_source(state, spec.name) or computes(state, spec):
         return True
     return spec.effects or reusable(spec) or spec.exclusive is not None or lane_of(state, spec) != MAIN
 
@@ -267,6 +270,8 @@ def _has_risky_upstream(state: RunState, name: str) -> bool:
     if any(may_hold_below(seat, entries[up].spec) for seat in holders(state) for up in upstreams):
         return True
     if any(up in state.steps.actors or up in state.steps.parked or nodes[up].notes.given for up in upstreams):
+        return True
+    if any(computes(state, entries[up].spec) for up in upstreams):  # its attempt may end to wait for a vote
         return True
     return any(entries[up].spec.effects or entries[up].spec.each or nodes[up].failures for up in upstreams)
 
@@ -293,6 +298,12 @@ def task_of(state: RunState, name: str) -> Task:
     map_instructions = _map_instructions(state, spec, record)
     timeout = None if map_instructions else _timeout_of(state, spec)  # a map's timeout is for each item
     durable = spec.durable if state.queue is None else True  # a queue's cases need a result long after it was made
+    computation = computation_of(state, name)
+    runs = _runner(state, spec.agent)  # the agent's function, which runs instead of the node's
+    if computation is not None:
+        timeout = None  # it holds for each run of the code
+        durable = True  # only a stored result has a digest, which tells whether the answer's words still fit
+        runs = RUNS_ANSWER if computation.is_answered else runs
     questions = answered(state, name) if record.decisions else ()  # a node that has never waited has asked none
     answers = FrozenDict({question.id: question.value for question in questions}) if questions else None
     # A node that starts again recognises its earlier proposals by their content, unless it has given them a key.
@@ -348,7 +359,9 @@ def task_of(state: RunState, name: str) -> Task:
         flagged=case_retries.flagged_keys(state) if is_queue_source else frozenset(),  # keys that take no new value
         # For a node that is assigned to an agent
         proposer=spec.agent or EXECUTOR,
-        runs=_runner(state, spec.agent),  # the agent's function, which runs instead of the node's
+        runs=runs,
+        computation=computation,
+        answers_above=answers_above(state, name) if spec.agent else (),
         spending=state.spending(spec.agent) if spec.agent else None,
         goal=state.discussion.goal if spec.agent else "",
     )
@@ -494,6 +507,8 @@ def _upstream_inputs(state: RunState, entry: Entry) -> list[Input]:
 
 
 def _run_inputs(state: RunState, name: str) -> list[Input]:
+    if takes_all_inputs(state, state.dag.entries[name]):  # a task has no parameters for them, so it collects them
+        return [Input(MANY, key, 0, kept) for key, kept in state.inputs.items()]
     return [Input(param, "", 0, kept) for param, kept in given(state, name)]
 
 

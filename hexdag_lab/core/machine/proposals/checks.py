@@ -251,6 +251,8 @@ _CAME_TO_NOTHING = frozenset({
 
 def _catalog_checks(state: RunState, seat: Seat, proposal: Proposal) -> list[Check]:
     """Return a failed check for each new node that is not from the catalog or understates its cost, or a passed one."""
+    if proposal.is_answer:
+        return []
     if not seat.catalogued:  # only an agent that is limited to the catalog is checked
         return []
     failures = []

@@ -32,12 +32,14 @@ from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.machine.studies.opening import opened as opened_studies
 from hexdag_lab.core.machine.studies.opening import terms_of
 from hexdag_lab.core.machine.studies.requests import inform_study, proposals_of
+from hexdag_lab.core.machine.trials import trials
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.core.proposals.rules import NewRules
 from hexdag_lab.core.proposals.steer import End, Move
 from hexdag_lab.core.proposals.tool_call import only_by_its_node, replaced_call
 from hexdag_lab.core.proposals.turn import AgentTurn
 from hexdag_lab.core.runs.budget import Budget
+from hexdag_lab.core.runs.run import Tried
 from hexdag_lab.core.studies.terms import StudyExtension, StudyTerms
 from hexdag_lab.core.votes.agent import LAB, Role, Seat, how_to_join
 from hexdag_lab.core.votes.ballot import BY_DEFAULT, Ballot, Choice
@@ -47,6 +49,7 @@ from hexdag_lab.core.votes.policy import Electorate, Verdict
 from . import call_ballots, signatures
 from .advice import may_advise, record_advice, with_reviews
 from .agent_suspension import suspend
+from .answers import is_answer
 from .apply_proposal import (
     approve,
     deciders,
@@ -104,7 +107,7 @@ def propose(step: Step, message: ms.Propose) -> None:
     turn = state.discussion.open_turn(message.turn, message.by)
     proposal = _new_proposal(state, message, base_version.number, step.at)
     proposal = replace(proposal, changeset=_with_intent(state, proposal, seat, turn))
-    _check_and_open(step, proposal, seat, _agent_wakes_run(state, message, proposal, turn), turn)
+    _check_and_open(step, proposal, seat, _agent_wakes_run(state, message, proposal, turn), turn, message.tried)
     _update_what_it_answers(step, message, turn)
     return step.reply(message.id)
 
@@ -160,6 +163,7 @@ def _new_proposal(state: RunState, message: ms.Propose, base: int, at: float) ->
         shown_cases=cases_shown_to(state, message.by),  # cases that an agent has seen are no fair test of it
         back_to=message.back_to,
         title=message.title,
+        is_answer=is_answer(state, message),
         # `edits` names the proposal of which this one is a person's corrected copy. A revision keeps that link.
         edits=state.proposals[message.in_reply_to].edits if message.in_reply_to else message.edits,
     )
@@ -507,7 +511,9 @@ def _acting_seat(state: RunState, member: str, verb: str) -> Seat | NotAllowed:
     return seat
 
 
-def _check_and_open(step: Step, proposal: Proposal, seat: Seat, wakes: bool, turn: AgentTurn | None = None) -> None:
+def _check_and_open(
+    step: Step, proposal: Proposal, seat: Seat, wakes: bool, turn: AgentTurn | None = None, tried: Tried | None = None
+) -> None:
     """Check a new proposal against the latest version, and open its vote. `wakes` is passed on to `open_vote`.
 
     A proposal that conflicts with that version, or that would change nothing, is recorded and ends at once.
@@ -525,7 +531,7 @@ def _check_and_open(step: Step, proposal: Proposal, seat: Seat, wakes: bool, tur
         case Proposal() as checked_proposal:
             # The rebase may have altered the change. `sent` then keeps the original, which the proposer has signed.
             sent_change = checked_proposal.sent or signatures.signed_original(proposal, checked_proposal.changeset)
-            open_vote(step, replace(checked_proposal, sent=sent_change), wakes)
+            open_vote(step, replace(checked_proposal, sent=sent_change), wakes, tried)
 
 
 def _fit_to_latest(step: Step, proposal: Proposal, turn: AgentTurn | None) -> Proposal:
@@ -545,10 +551,11 @@ def _fit_to_latest(step: Step, proposal: Proposal, turn: AgentTurn | None) -> Pr
     return proposal
 
 
-def open_vote(step: Step, proposal: Proposal, wakes: bool = False) -> None:
+def open_vote(step: Step, proposal: Proposal, wakes: bool = False, tried: Tried | None = None) -> None:
     """Record a proposal with its voters. Reject it if a check has failed, and otherwise ask for the votes.
 
     `wakes` says that an agent would give new work to a run that had none left, so that a person has to approve.
+    `tried` is the result that came with an answer.
     """
     electorate = replace(rules_for(proposal).electorate(step.state), wakes=wakes)
     step.emit(ev.ProposalMade, proposal=replace(proposal, electorate=electorate))
@@ -556,6 +563,8 @@ def open_vote(step: Step, proposal: Proposal, wakes: bool = False) -> None:
     if failed_checks:
         return end(step, ev.ProposalRejected, proposal.id, message_with_fix(failed_checks[0]), CHECKS)
     step.emit(ev.ProposalOpened, proposal=proposal.id, by=proposal.by)
+    if proposal.is_answer and tried is not None:
+        trials.record_answer_result(step, proposal, tried)
     # Ask the policy at once, since some proposals need no ballot, such as the owner's own under the default policy.
     settle(step, proposal.id)
     step.effects += missing_votes(step.state.proposals[proposal.id])

@@ -16,6 +16,7 @@ from hexdag_lab.core.dag.conflict import Conflict
 from hexdag_lab.core.machine import effects as ef
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.answers import input_marks, standing_answer
 from hexdag_lab.core.machine.budget.item_costs import expected_cost
 from hexdag_lab.core.machine.evolve import evolve, replayed
 from hexdag_lab.core.machine.execution.attempts import task_of
@@ -24,7 +25,7 @@ from hexdag_lab.core.machine.proposals import signatures
 from hexdag_lab.core.machine.queues.table import is_stage
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.step import Step
-from hexdag_lab.core.proposals.proposal import ProposalState
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.core.proposals.tool_call import only_by_its_node
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.budget import Budget
@@ -189,6 +190,21 @@ def inputs_of(state: RunState, name: str) -> tuple[tuple[str, int, str], ...]:
     return tuple((up, rec.fence, rec.result.sha256 if rec.result is not None else "") for up, rec in ups)
 
 
+def record_answer_result(step: Step, proposal: Proposal, tried: Tried) -> None:
+    """Record the result that came with an answer as its trial. So voters see it, and a yes keeps it."""
+    name = proposal.node
+    answer = proposal.changeset.new_specs[name].answer
+    then = state_if_applied(step.state, proposal.id, WHOLE_PROPOSAL)
+    # An input may have changed while the proposal was on its way.
+    if answer is None or then is None or not answer.has_inputs(input_marks(then, name)):
+        return
+    change = proposal.changeset.digest
+    step.emit(ev.TrialStarted, proposal=proposal.id, by=proposal.by, change=change, sample=False, nodes=(name,))
+    fence = step.state.trials[proposal.id].nodes[name].fence
+    tried = replace(tried, fence=fence, inputs=inputs_of(then, name), run_inputs=_run_inputs_of(then, name))
+    _note(step, proposal.id, name, tried)
+
+
 def _run_inputs_of(state: RunState, name: str) -> tuple[tuple[str, str], ...]:
     """The names and digests of the run's inputs that a node, or a node above it, reads."""
     if not state.inputs:
@@ -322,7 +338,8 @@ def reuse_trial_results(step: Step, id_: str) -> None:
     """Gives the nodes of an applied proposal the results of its trial, where those are still valid."""
     trial = step.state.trials.get(id_)
     for event in () if trial is None or trial.is_outdated else _results(step.state, trial):
-        if step.state.nodes[event.node].notes.given:  # a note may have come since the trial
+        has_notes = bool(step.state.nodes[event.node].notes.given)  # one may have come since the trial
+        if has_notes and standing_answer(step.state, event.node) is None:
             return
         fields = {name: getattr(event, name) for name in ("node", "version", "made", "why", "files", "output")}
         step.emit(ev.NodeReused, **fields)

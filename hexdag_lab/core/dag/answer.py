@@ -1,0 +1,106 @@
+"""`Answer`: the code and the words with which an agent that computes has answered a node.
+
+An answered node is both a task and code, and this is the one place that says how. The node stays what it was: a task,
+or a function with `agent=`. So it keeps its title, its question, its agent, its options and its edges, and whatever
+holds for tasks holds for it. It only gains `NodeSpec.answer`.
+
+The answer's code is text, and never becomes the node's function. So nothing that loads a node's function, such as the
+debugger, can run it. Only `worker.sandbox.answers` does.
+
+    spec.answer is None           the agent is asked
+    spec.answer.is_for(…)         the code runs, and no model is asked
+    otherwise                     the question or the notes have changed: the agent is asked again, and sees its code
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import replace
+from hashlib import sha256
+from typing import Any, NamedTuple
+
+from hexdag_lab.core.base.canon import canonical
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.frozen import FrozenDict
+
+GOAL_TASK = "answer"  #: the name of the task that a goal becomes, if no agent plans
+MAX_ANSWERS = 3  #: that agents may send back, before the owner decides
+
+
+class InputMark(NamedTuple):
+    """Identifies the value of one input. An upstream's result has no digest until it is stored, but it has a fence."""
+
+    sha256: str
+    fence: int = 0
+
+    def is_same(self, other: InputMark) -> bool:
+        if self.sha256 and other.sha256:
+            return self.sha256 == other.sha256
+        return self.fence == other.fence
+
+
+@record
+class Answer:
+    """A function as text, and the words that explain its result.
+
+    Attributes:
+        source: Defines a function with the node's name, and the imports, helpers and constants that it uses.
+        words: What the agent has said after it had seen the result.
+        question: The digest of the question that it answers; see `core.machine.answers.question_digest`.
+        notes: The digest of the notes that the agent had read.
+        sandbox: The arguments of the `hx.Sandbox` in which the code runs. None if the owner has turned that off.
+        source_digest: That of the code for which the words were written. A person may have edited `source` since.
+        result_digest: That of the result for which they were written.
+        inputs: The inputs for which they were written, by name, each as the fields of an `InputMark`.
+        inputs_text: The description of those inputs that the agent has got. Voters get it too.
+        number: 1, plus one for each answer that was sent back since the agent was asked.
+        other_tools: The agent's own tools that it has called. New data does not call them again.
+        actions: The actions that the agent has taken for this node, a line each, in case it is asked again.
+    """
+
+    source: str
+    words: str
+    question: str
+    notes: str
+    sandbox: FrozenDict[Any] | None
+    source_digest: str
+    result_digest: str
+    inputs: FrozenDict[tuple[str, int]]
+    inputs_text: str = ""
+    number: int = 1
+    other_tools: tuple[str, ...] = ()
+    actions: tuple[str, ...] = ()
+
+    def is_for(self, question: str, notes: Iterable[str]) -> bool:
+        """Whether it answers the question with this digest, and follows these notes."""
+        return self.question == question and self.notes == notes_digest(notes)
+
+    def has_inputs(self, marks: Mapping[str, InputMark]) -> bool:
+        """Whether its words were written for these inputs."""
+        if marks.keys() != self.inputs.keys():
+            return False
+        return all(mark.is_same(InputMark(*self.inputs[name])) for name, mark in marks.items())
+
+    @property
+    def is_edited(self) -> bool:
+        """Whether its code is no longer the one for which the words were written."""
+        return text_digest(self.source) != self.source_digest
+
+    def with_source(self, source: str) -> Answer:
+        """Return it with a person's edit of the code."""
+        return replace(self, source=source)
+
+    def identity(self) -> bytes:
+        """The canonical bytes that the digest of its node covers."""
+        code = (self.source, self.sandbox, self.question, self.notes)
+        explanation = (self.words, self.source_digest, self.result_digest, self.inputs)
+        return canonical(("answer", code, explanation))
+
+
+def text_digest(text: str) -> str:
+    return sha256(text.encode(errors="surrogatepass")).hexdigest()
+
+
+def notes_digest(notes: Iterable[str]) -> str:
+    """A digest, because a note may contain a key."""
+    return sha256(canonical(tuple(notes))).hexdigest()

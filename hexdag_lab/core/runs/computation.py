@@ -1,0 +1,34 @@
+"""What a worker is told about a node whose agent computes, and about the answers above a node."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.dag.answer import Answer, InputMark
+
+from .sandbox import Sandbox
+
+RUNS_ANSWER = "answer"  #: as `Task.runs`: the code of the node's answer runs in place of its agent
+TRY_SECONDS = 120.0  #: for each run of an agent's code, unless its node has a `timeout=`
+
+
+class Computation(NamedTuple):
+    """The part of a `Task` for a node whose agent computes, or that has an answer."""
+
+    question: str  #: the digest of the node's present question
+    answer: Answer | None  #: the node's present answer
+    is_answered: bool  #: that answer stands, so its code runs. Otherwise the agent is asked
+    sandbox: Sandbox | None  #: in which the code runs; None if the owner has turned the sandbox off
+    seconds: float  #: for each run of the code
+    inputs: FrozenDict[InputMark]  #: all that the code may get, by name
+    objections: FrozenDict[str]  #: for each answer that was sent back, by the id of its proposal: the voters' reasons
+
+
+class AnswerAbove(NamedTuple):
+    """The answer of a node directly above an agent's node."""
+
+    node: str
+    source: str
+    words: str
+    is_stale: bool  #: the words were written for other inputs, other code or another result

@@ -1,0 +1,26 @@
+"""`Computes`: the `run` function of an `LLMAgent` with `python=True`."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Any, ClassVar
+
+from hexdag_lab.core.runs.sandbox import Sandbox
+from hexdag_lab.llm.working.runs import Works
+
+#: what a planner is told of such an agent, unless it has `does=`
+DOES = "Answers questions about data by running Python on it. Its result can be a number, a table or a chart"
+
+
+@dataclass(frozen=True)
+class Computes(Works):
+    """Asks the model for a function. `sandbox` is None if the owner has turned the sandbox off."""
+
+    sandbox: Sandbox | None
+
+    computes: ClassVar[bool] = True
+
+    async def __call__(self, inputs: dict[str, Any]) -> Any:
+        from .analysis import Analysis  # takes seconds to import, and may not be installed
+
+        return await Analysis(self, inputs).run()

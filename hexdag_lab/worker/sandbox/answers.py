@@ -1,0 +1,71 @@
+"""Runs the code of an `Answer`. Nothing else does, and this does so only through `Scratch`."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Any, get_type_hints
+
+from pydantic import ConfigDict, PydanticUserError, TypeAdapter, ValidationError
+
+from hexdag_lab.core.base.errors import NoRetry, SchemaError
+from hexdag_lab.core.dag.code.proposed_text.answer_function import parameters_in
+from hexdag_lab.core.dag.code.secrets import masked
+from hexdag_lab.core.dag.tasks import TEXT, do_task
+from hexdag_lab.worker.context import RunContext, context
+from hexdag_lab.worker.services import current_services
+
+from .scratch import Outcome, Scratch
+
+
+def run_answer(inputs: dict[str, Any]) -> Any:
+    """The `run` function of a node whose answer stands. No model is asked."""
+    ctx = context()
+    assert ctx.task.computation is not None
+    assert ctx.task.computation.answer is not None
+    ctx.notes()  # after this look, a further note makes the node start again, and its agent is asked
+    scratch = Scratch(ctx.task, current_services.get(), inputs_for_code(ctx, inputs))
+    outcome = call_answer(ctx, scratch, ctx.task.computation.answer.source)
+    if outcome.error:
+        fix = f"run.steer({ctx.node!r}, 'Repair the code, so that it works on the present data')"
+        raise NoRetry(SchemaError(f"the code of {ctx.node} has failed:\n{outcome.error}\nTo ask for a repair: {fix}"))
+    return outcome.value
+
+
+def inputs_for_code(ctx: RunContext, inputs: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the inputs that an agent's code gets: all but a task's own text, and those that hold a secret."""
+    values = dict(inputs)
+    if ctx.asked is do_task:
+        del values[TEXT]
+    return {name: value for name, value in values.items() if masked(name, value) is value}
+
+
+def call_answer(ctx: RunContext, scratch: Scratch, source: str) -> Outcome:
+    """Call an answer's function in the sandbox. Its value has to fit the node's return annotation."""
+    parameters = tuple(parameter.name for parameter in parameters_in(source, ctx.node))
+    outcome = scratch.call_function(source, ctx.node, parameters)
+    if outcome.error:
+        return outcome
+    try:
+        return outcome._replace(value=_fitted(outcome.value, return_type(ctx)))
+    except ValidationError as error:
+        return outcome._replace(error=f"Its value does not fit the return type of {ctx.node}: {error}")
+
+
+def return_type(ctx: RunContext) -> Any:
+    """The type that a node's result must have; `Any` if it names none."""
+    if ctx.returns is not None:
+        return ctx.returns
+    with suppress(NameError, TypeError):  # an annotation may contain names that do not exist here
+        return get_type_hints(ctx.asked).get("return", Any)
+    return Any
+
+
+def _fitted(value: Any, kind: Any) -> Any:
+    if kind is Any:
+        return value
+    try:
+        adapter = TypeAdapter(kind, config=ConfigDict(arbitrary_types_allowed=True))
+    except PydanticUserError:  # a model or a dataclass has its own configuration
+        adapter = TypeAdapter(kind)
+    return adapter.validate_python(value)
