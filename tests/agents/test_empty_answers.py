@@ -48,6 +48,16 @@ def test_after_an_answer_with_nothing_in_it_the_model_is_asked_again(lab, serve,
 
 
 @pytest.mark.parametrize("does", ["", "Finds prices"], ids=["one question", "conversation"])
+def test_the_model_is_told_why_and_not_by_a_system_message(lab, serve, does):
+    endpoint = serve(in_turn("\n", "9,000"))
+    asking(lab, endpoint, price, does=does).wait(60)
+    first, second = (request.body["messages"] for request in endpoint.asked)
+    assert second[:-1] == first
+    assert second[-1]["role"] == "user"
+    assert second[-1]["content"].startswith("Your last answer was blank")
+
+
+@pytest.mark.parametrize("does", ["", "Finds prices"], ids=["one question", "conversation"])
 def test_a_filtered_answer_is_no_result_although_it_fits_the_schema(lab, serve, does):
     endpoint = serve(in_turn(Misbehaviour(text='{"price": 1}', finish="content_filter"), {"price": 9}))
     assert asking(lab, endpoint, offer, does=does).wait(60)["price"] == Offer(price=9)
@@ -63,7 +73,7 @@ def test_a_model_that_writes_its_call_as_text_is_told_so(serve, tmp_path, pool):
     with hx.Lab(pool=pool, store="memory://") as lab:
         assert started(lab, researcher(endpoint, shop(tmp_path))).wait(120)["order"] == "9,000"
     _, second, third = (request.body["messages"] for request in endpoint.asked)
-    assert "You wrote a tool call as text" in str(second)
+    assert "Your last answer was a tool call written as text" in second[-1]["content"]
     assert third[: len(second)] == second
 
 

@@ -142,6 +142,16 @@ def test_the_ninth_picture_of_a_conversation_takes_the_place_of_the_first(lab, s
     assert "at most 8 pictures: 1 picture" in str(endpoint.asked[-1].body)
 
 
+@pytest.mark.filterwarnings("ignore:.*gets only a part of it")
+def test_a_request_that_is_too_long_gets_fewer_pictures_and_not_none(lab, serve):
+    answers = in_turn(ToolCall("chart"), "Seen.")
+    too_large = Misbehaviour(status=413)
+    endpoint = serve(lambda prompt: too_large if len(images_in(endpoint.asked[-1])) > 4 else answers(prompt))
+    started(lab, researcher(endpoint, [tool_of([image(shade) for shade in range(8)])])).wait(60)
+    assert shades_in(endpoint.asked[-1]) == [0, 1, 2]
+    assert "too long for your context: 5 pictures" in endpoint.asked[-1].prompt
+
+
 def test_the_model_is_told_of_a_broken_picture_and_gets_the_others(lab, serve):
     cut_off = encoded(noise(40))[:100]
     endpoint = serve(in_turn(ToolCall("chart"), "Seen."))

@@ -24,7 +24,8 @@ _FIXES = {
     WRITTEN_CALL: "turn on the server's parser for tool calls, or use a model that is trained for tools",
 }
 _FAULT = "hexdag_lab_fault"  #: in the metadata of an answer, which no provider gets
-_CALL_PROPERLY = "You wrote a tool call as text, so nothing has run. Make a real call of the tool, or give your result."
+_ASK_AGAIN = dict.fromkeys([BLANK, THOUGHTS, FILTERED], "Go on, and give your result.")
+_ASK_AGAIN[WRITTEN_CALL] = "Nothing has run. Make a real call of the tool, or give your result."
 _SPACE = " \t\r\n\u00a0\u200b\u3000\ufeff"
 _THOUGHT = re.compile(r"<(think|thinking|thought|reasoning)>.*?(</\1>|\Z)", re.DOTALL)
 #: what the chat templates of Qwen, Llama, Mistral and Gemma, or Markdown, put around a call
@@ -46,7 +47,7 @@ class EmptyAnswers:
         self._retries, self._count = retries, 0
 
     def checked(self, response: ModelResponse, parameters: ModelRequestParameters, model: str) -> ModelResponse:
-        """Return an answer, without its parts if it is no result. pydantic-ai then asks again, for a text or a call.
+        """Return an answer, without its parts if it is no result. pydantic-ai then asks again.
 
         Raises:
             NoAnswer: If the model has used up its retries.
@@ -66,11 +67,16 @@ class EmptyAnswers:
 
 
 def with_reasons(messages: list[ModelMessage]) -> list[ModelMessage]:
-    """Return a conversation that says what was wrong with each written call. The model would only repeat it."""
+    """Return a conversation that says what was wrong with each answer that `EmptyAnswers` has emptied.
+
+    pydantic-ai's own feedback names no reason, and comes as a system message, which many chat templates refuse."""
     explained = list(messages)
     for place, (answer, request) in enumerate(pairwise(messages), 1):
-        if isinstance(request, ModelRequest) and (answer.metadata or {}).get(_FAULT) == WRITTEN_CALL:
-            explained[place] = replace(request, parts=[*request.parts, UserPromptPart(_CALL_PROPERLY)])
+        fault = (answer.metadata or {}).get(_FAULT)
+        if fault and isinstance(request, ModelRequest):
+            notes = [part for part in request.parts if isinstance(part, UserPromptPart)]
+            reason = UserPromptPart(f"Your last answer was {fault}, so it does not count. {_ASK_AGAIN[fault]}")
+            explained[place] = replace(request, parts=[reason, *notes])
     return explained
 
 

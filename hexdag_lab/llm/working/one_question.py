@@ -13,7 +13,7 @@ from hexdag_lab.agents.model_client import ask
 from hexdag_lab.agents.model_config import Mind, ModelQuestion
 from hexdag_lab.agents.model_requests import ModelAttempt
 
-from .empty_answers import EmptyAnswers
+from .empty_answers import EmptyAnswers, with_reasons
 from .sent_copy import SentCopy
 
 
@@ -30,6 +30,11 @@ class _NodeModel(WrapperModel):
         super().__init__(wrapped)
         self._attempt, self._sent_copy = attempt, sent_copy
         self._empty_answers = EmptyAnswers(attempt.mind.retries)
+
+    def prepare_messages(
+        self, messages: list[ModelMessage], model_request_parameters: ModelRequestParameters | None = None
+    ) -> list[ModelMessage]:
+        return super().prepare_messages(with_reasons(messages), model_request_parameters)
 
     async def request(
         self, messages: list[ModelMessage], model_settings: ModelSettings | None, parameters: ModelRequestParameters

@@ -154,11 +154,13 @@ class SentCopy:
             room = self._room(passage)
             if room == passage.size and not passage.facts.pictures:
                 continue
-            wanted = min(len(passage.facts.pictures), MAX_PICTURES) * room // passage.size
+            wanted = min(len(passage.facts.pictures), MAX_PICTURES)
+            if room < passage.size:  # a long text leaves half of the room to its pictures
+                wanted = min(wanted, (room - min(len(passage.text), room // 2)) // PICTURE_SIZE)
             most = min(wanted, free_places) if takes_images else 0
             images, broken = _images(passage.facts.pictures, most)
             free_places -= len(images)
-            lines = [_cut(passage.text, len(passage.text) * room // passage.size)]
+            lines = [_cut(passage.text, room - wanted * PICTURE_SIZE)]
             lines += _picture_notes(passage, len(images), broken, is_cut=room < passage.size, takes_images=takes_images)
             text = "\n".join(lines)
             _put(copy, passage, [text, *images] if images else text)

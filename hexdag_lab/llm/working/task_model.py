@@ -54,6 +54,11 @@ class TaskModel(Model):
     def system(self) -> str:
         return "hexdag_lab"
 
+    def prepare_messages(
+        self, messages: list[ModelMessage], model_request_parameters: ModelRequestParameters | None = None
+    ) -> list[ModelMessage]:
+        return super().prepare_messages(with_reasons(messages), model_request_parameters)
+
     async def request(
         self,
         messages: list[ModelMessage],
@@ -64,7 +69,6 @@ class TaskModel(Model):
             text = f"{self._agent} has no answer after {counted(self._calls, 'call')} of its model"
             raise NoAnswer(CallOutcome.OVER_LIMIT, f"{text}; give it a smaller task, or raise its calls=")
         self._calls += 1
-        messages = with_reasons(messages)
         cuts = 0
         while True:
             try:
