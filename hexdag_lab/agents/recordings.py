@@ -60,7 +60,7 @@ class Tape:
 
     def record(self, question: str, answer: bytes, *, node: str = "") -> None:
         """Add an answer. `node` is the one that has asked, if any."""
-        row = {"question": _masked(question), "answer": answer.decode(), "sha256": sha256(answer).hexdigest()}
+        row = {"question": _without_keys(question), "answer": answer.decode(), "sha256": sha256(answer).hexdigest()}
         if node:
             row["node"] = node
         line = json.dumps(row, ensure_ascii=False) + "\n"
@@ -79,17 +79,17 @@ class Tape:
 
         Raises `NotRecorded`, and `SchemaError` if the tape is damaged or missing."""
         rows = self._rows()
-        asked, found = _rows_for(question, rows)
-        if not found:
-            raise NotRecorded(self._nearest(_masked(question), [_masked(row.question) for row in rows]))
+        asked, matches = _rows_for(question, rows)
+        if not matches:
+            raise NotRecorded(self._nearest(_without_keys(question), [_without_keys(row.question) for row in rows]))
         # Two nodes may ask the same, and either may be first.
-        own_rows = [row for row in found if row.node == node]
+        own_rows = [row for row in matches if row.node == node]
         counter = (take, asked, node if own_rows else "")
         with self._lock:
             turn = self._played.get(counter, 0)
             self._played[counter] = turn + 1
-        found = own_rows or found
-        return found[min(turn, len(found) - 1)].answer
+        matches = own_rows or matches
+        return matches[min(turn, len(matches) - 1)].answer
 
     def _rows(self) -> list[_Row]:
         try:
@@ -130,16 +130,16 @@ class Tape:
 def _rows_for(question: str, rows: list[_Row]) -> tuple[str, list[_Row]]:
     """Return the strictest form of a question that some rows have, and these rows."""
     # The pass without masks tells apart old questions that differ only in a key, and is quicker.
-    for mask in (str, _masked):
+    for mask in (str, _without_keys):
         for key in (same, _in_any_release, _in_any_order):
             asked = key(mask(question))
-            if found := [row for row in rows if key(mask(row.question)) == asked]:
-                return asked, found
-    asked = same(_masked(question))
-    return asked, [row for row in rows if _differs_only_in_cuts(asked, same(_masked(row.question)))]
+            if matches := [row for row in rows if key(mask(row.question)) == asked]:
+                return asked, matches
+    asked = same(_without_keys(question))
+    return asked, [row for row in rows if _differs_only_in_cuts(asked, same(_without_keys(row.question)))]
 
 
-def _masked(question: str) -> str:
+def _without_keys(question: str) -> str:
     """A question without keys. A prompt's frames escape the masks that it has already."""
     return masked_words(question.replace(escape(HIDDEN), HIDDEN))
 

@@ -101,9 +101,9 @@ def test_a_policy_that_needs_the_reader_asks_the_others_and_never_passes_unasked
 
 def test_a_rejected_note_is_warned_of_once_and_stays_in_the_header_until_its_node_gets_another(run):
     note = run.steer("work", "In euros")
-    note.vote("sam", "reject")
+    note.vote("sam", "reject", reason="We sell in Bern")
     (warning,) = warnings_of(run)
-    assert all(part in warning for part in ("In euros", "work", "sam", note.id))
+    assert all(part in warning for part in ("In euros", "work", "sam", "We sell in Bern", note.id))
     assert warnings_of(run) == []
 
     second_note = run.steer("work", "In francs")

@@ -49,7 +49,8 @@ def test_the_owners_cancel_comes_first_in_every_inbox(lab, lab_options, run, scr
     assert [each.id for each in lab.inbox()] == [each.id for each in run.inbox()] == [cancel.id, urgent.id, call.id]
     screen = screen_of(viewer, run=run.id, page="Run")
     assert next(iter(until(screen.cards))) == cancel.id
-    assert LabPages(UserSession(lab, Identity(viewer, "token"))).decide(lab.runs())["first"] == [cancel.id]
+    cards = LabPages(UserSession(lab, Identity(viewer, "token"))).decide(lab.runs())["cards"]
+    assert [card["id"] for card in cards if card["comes_first"]] == [cancel.id]
 
     main(["inbox", "--store", lab_options["store"], "--of", viewer])
     printed = capsys.readouterr().out

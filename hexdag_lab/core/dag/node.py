@@ -260,7 +260,7 @@ class NodeSpec:
 
     @property
     def hides_result(self) -> bool:
-        """Whether its author has written `preview=False`. `Lab(previews=False)` only saves time, and does not count.
+        """Whether its author has written `preview=False`. `Lab(previews=False)` alone does not count.
 
         :meta private:"""
         return self.preview is False and self.preview_set_by == "node"

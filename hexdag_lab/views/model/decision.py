@@ -14,6 +14,7 @@ from typing import Any
 from hexdag_lab.core.base.wording import listed
 from hexdag_lab.core.dag.cells import CELLS
 from hexdag_lab.core.dag.shown_tasks import shown_params
+from hexdag_lab.core.machine.explain.cancelling import is_owners_cancel
 from hexdag_lab.core.machine.explain.case_report import changes_queue
 from hexdag_lab.core.machine.explain.conversation import rivals, thread, why_only_one
 from hexdag_lab.core.machine.explain.dry_runs import marked
@@ -111,6 +112,7 @@ def decision(
         "may_vote": may_vote(state, proposal, viewer),
         "may_decide": may_decide(state, proposal, viewer),
         "is_due": is_due(state, proposal, viewer),
+        "comes_first": is_owners_cancel(state, proposal.id),
         "barred": barred(state, viewer),
         "needs_you": viewer in needed.names,
         "has_voted": any(ballot.voter == viewer for ballot in votes.ballots),

@@ -434,6 +434,7 @@ class CardData(Card):
     may_vote: bool
     may_decide: bool
     is_due: NotRequired[bool]  # the viewer may decide it, and the agents that are being asked cannot
+    comes_first: NotRequired[bool]  # it is the owner's open proposal to cancel the run
     barred: str
     needs_you: bool
     has_voted: bool

@@ -9,7 +9,6 @@ from typing import Any, NamedTuple
 from hexdag_lab.core.base.errors import HexdagError, Refused, StoreUnavailable, UnknownNode
 from hexdag_lab.core.dag.cells import CELLS, has_regions
 from hexdag_lab.core.dag.code.display.text_diff import TextDiff
-from hexdag_lab.core.machine.explain.cancelling import is_owners_cancel
 from hexdag_lab.core.machine.explain.dry_runs import DRY_RUN, marked
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.run import RunStatus
@@ -115,7 +114,6 @@ class LabPages:
             "own": len(own),
             "others": len(waiting) - len(own),
             "of_others": of_others + [question["id"] for question in questions if question["id"] not in own],
-            "first": [handle.id for handle in waiting if is_owners_cancel(handle.run_state, handle.id)],
             "questions": questions,
             "cards": cards,
             "alike": alike if len(alike) > 1 else [],

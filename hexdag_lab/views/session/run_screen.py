@@ -10,7 +10,6 @@ from typing import Any
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.base.persistent.overlay import LayeredMap
 from hexdag_lab.core.evidence.text import verdict_line
-from hexdag_lab.core.machine.explain.cancelling import is_owners_cancel
 from hexdag_lab.core.machine.explain.outdated import outdated
 from hexdag_lab.core.machine.explain.story import story
 from hexdag_lab.core.machine.queues.table import is_stage
@@ -250,7 +249,7 @@ class RunScreen:
         found = decided(state, MOST_DECIDED)
         cards = [self._open_card(state, group, moment.now) for group in grouped(state, state.open_proposals())]
         cards.sort(key=lambda card: not card["may_decide"])  # a cell has little room, so the viewer's own come first
-        cards.sort(key=lambda card: not is_owners_cancel(state, card["id"]))
+        cards.sort(key=lambda card: not card["comes_first"])
         cards += [self._decided_card(state, proposal, moment.now) for proposal in found]
         self._decided = {proposal.id: self._decided[proposal.id] for proposal in found}
         if moment.live and any(proposal.state is ProposalState.EXPIRED for proposal in found):

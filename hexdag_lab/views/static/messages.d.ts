@@ -1577,6 +1577,7 @@ export interface CardData {
   may_vote: boolean;
   may_decide: boolean;
   is_due?: boolean;
+  comes_first?: boolean;
   barred: string;
   needs_you: boolean;
   has_voted: boolean;

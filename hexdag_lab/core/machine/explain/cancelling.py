@@ -24,7 +24,7 @@ def cancel_warning(state: RunState, proposal: Proposal) -> str:
         return ""
     for proposal_id in state.open:
         if is_owners_cancel(state, proposal_id):
-            return safe_line(f"{state.owner}, the owner, wants to cancel this run; decide {proposal_id} first")
+            return safe_line(f"{state.owner}, the owner, wants to cancel this run; decide that first ({proposal_id})")
     return ""
 
 

@@ -56,14 +56,16 @@ def _texts(proposal: Proposal, node: str) -> list[str]:
 def _describe(state: RunState, proposal: Proposal, node: str) -> str:
     subject = f"the note of {proposal.proposer} for {node}, {excerpt(' '.join(_texts(proposal, node)))},"
     again = f"send it again with run.steer({node!r}, …)"
-    objectors = [ballot.voter for ballot in proposal.ballots if ballot.choice in OBJECTIONS]
+    objections = [ballot for ballot in proposal.ballots if ballot.choice in OBJECTIONS]
     why, check = apply_proposal.why_and_check(proposal)
     if proposal.state is ProposalState.EXPIRED:
         outcome = f"has expired ({proposal.id}); if you need it, {again}"
     elif check is not None:
         outcome = f"was rejected ({proposal.id}): {why}; {check.fix}"
-    elif objectors:
-        outcome = f"was rejected by {listed(objectors)}; run.proposal({proposal.id!r}) shows why. You can {again}"
+    elif objections:
+        objectors = listed([ballot.voter for ballot in objections])
+        reason = next((f": {excerpt(ballot.reason)}" for ballot in objections if ballot.reason), "")
+        outcome = f"was rejected by {objectors} ({proposal.id}){reason}; if you need it, {again}"
     else:
         outcome = f"was rejected ({proposal.id}), because the policy was not met: {why}"
         for reader in state.readers_of_note(proposal):

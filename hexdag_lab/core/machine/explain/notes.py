@@ -43,7 +43,7 @@ def describe_note(rec: NodeRecord, note: NodeNote) -> str:
 
 
 def excerpt(text: str) -> str:
-    """Return the beginning of a note in quotes, without secrets."""
+    """Return the beginning of a note or a reason in quotes, without secrets."""
     return f'"{shortened(masked_words(text), MAX_QUOTED)}"'
 
 

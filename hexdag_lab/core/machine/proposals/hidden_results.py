@@ -28,7 +28,8 @@ def exposed_results(state: RunState, change: Changeset, by: str) -> tuple[str, .
     touched_nodes = set(change.touches)
     upstreams = {up for name in touched_nodes if name in dag for up in dag.dependencies(name)}
     # The old spec counts too, or a change could drop the option as it adds the wire.
-    hidden_nodes = {up for up in upstreams for one in (state.dag, dag) if up in one and one.nodes[up].hides_result}
+    specs = [graph.nodes[up] for graph in (state.dag, dag) for up in upstreams if up in graph]
+    hidden_nodes = {spec.name for spec in specs if spec.hides_result}
     old_routes = set(_routes(state.dag, hidden_nodes, touched_nodes, models))
     new_routes = set(_routes(dag, hidden_nodes, touched_nodes, models))
     return tuple(sorted({hidden_node for hidden_node, _, _ in new_routes - old_routes}))

@@ -10,13 +10,12 @@ import { ago } from "../workbench/format.js";
 import { Empty } from "../workbench/parts.js";
 
 /** @import { Acts, Go } from "./actions" */
-/** @typedef {{ id: string, run: string, file: string, at: number, seen: string, may_vote: boolean }} Listed */
+/** @typedef {{ id: string, run: string, file: string, at: number, seen: string, may_vote: boolean, comes_first: boolean }} Listed */
 /**
  * @typedef {object} DecidePage
  * @property {number} own How many decisions the viewer can make.
  * @property {number} others How many only others can.
  * @property {string[]} of_others The cards and questions that have none for the viewer.
- * @property {string[]} first The cards that come before all else: an owner's proposals to cancel a run.
  * @property {{ id: string, seen: number }[]} questions
  * @property {Listed[]} cards
  * @property {string[]} alike The proposals that can be approved together.
@@ -29,10 +28,10 @@ export function Decide({ data, acts, go }) {
   const { own: count, others, alike, expired, decided } = data;
   /** @type {(entry: { id: string }) => boolean} */
   const isOwn = ({ id }) => !data.of_others.includes(id);
-  /** @type {(entry: { id: string }) => boolean} */
-  const isFirst = ({ id }) => data.first.includes(id);
+  /** @type {(card: Listed) => boolean} */
+  const isFirst = (card) => card.comes_first;
   const cards = data.cards.filter(isOwn);
-  const othersBelow = others - data.first.filter((id) => !isOwn({ id })).length;
+  const othersBelow = others - data.cards.filter((card) => isFirst(card) && !isOwn(card)).length;
   const [said, say] = useState("");
   const together = cards.filter((card) => alike.includes(card.id));
   const approveAll = async () =>

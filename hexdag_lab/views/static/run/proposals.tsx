@@ -28,12 +28,14 @@ export type ProposalsProps = {
   clashes: string[];
 };
 
+const byUrgency = (a: CardData, b: CardData) => Number(b.comes_first) - Number(a.comes_first) || a.at - b.at;
+
 export function Proposals({ cards, acts, selected, select, review, hasGraph, clashes }: ProposalsProps) {
   const row = useRef<HTMLDivElement>(null);
   // While the pointer is on the row, decided cards keep their places, so that a click does not hit another button.
   const [pinned, setPinned] = useState<string[]>([]);
-  const open = cards.filter((card) => !isDecided(card)).toSorted((a, b) => a.at - b.at);
-  const shown = cards.filter((card) => open.includes(card) || pinned.includes(card.id)).toSorted((a, b) => a.at - b.at);
+  const open = cards.filter((card) => !isDecided(card)).toSorted(byUrgency);
+  const shown = cards.filter((card) => open.includes(card) || pinned.includes(card.id)).toSorted(byUrgency);
   const columns = Math.max(1, Math.floor((useSize(row)?.width ?? 0) / CARD_WIDTH));
   const pinShownCards = () => setPinned(shown.map(({ id }) => id));
   const hidesOpenCard = shown.length > Math.max(columns, open.length);
