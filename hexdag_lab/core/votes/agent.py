@@ -102,6 +102,7 @@ class Seat:
     acts_unasked  it has a tool that can act without a vote, so an agent's task for it needs a person
     conditional_tools  its actions whose `approve=` is a function. The card of a task for it names them
     runs_by       identifies its `run` function with its tools and settings, in any process
+    tools         the names of its tools, if it is a language model that takes tasks; None if they are not known
     """
 
     id: str
@@ -137,6 +138,7 @@ class Seat:
     acts_unasked: bool = field(default=False, repr=False, kw_only=True)
     conditional_tools: tuple[str, ...] = field(default=(), repr=False, kw_only=True)
     runs_by: str = field(default="", repr=False, kw_only=True)
+    tools: tuple[str, ...] | None = field(default=None, repr=False, kw_only=True)
 
     @property
     def is_built_in(self) -> bool:

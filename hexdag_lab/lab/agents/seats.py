@@ -74,7 +74,14 @@ def seat_of(agent: Agent, shipping: Shipping, keys: Keys, desk: str = "") -> Sea
         desk=desk if is_called else "", never_votes=never_votes, **_silence(agent),
         does=encodable(masked_text(agent.does)), acts_unasked=getattr(agent.run, "acts_unasked", False) is True,
         runs_by=_runs_by(agent.run),
+        tools=_tool_names(agent),
     )  # fmt: skip
+
+
+def _tool_names(agent: Agent) -> tuple[str, ...] | None:
+    """Only the `run` function of an `LLMAgent` says which tools it has."""
+    names = getattr(agent.run, "tool_names", None)
+    return names if agent.does and isinstance(names, tuple) else None
 
 
 def _goal_of(agent: Agent) -> str:

@@ -51,6 +51,12 @@ def conditional_tools(tools: Iterable[Any]) -> tuple[str, ...]:
     return tuple(sorted(names))
 
 
+def names_of_tools(tools: Iterable[Any]) -> tuple[str, ...]:
+    """Return the names of tools, for a planner. Only a server knows the names in its toolset."""
+    names = (name for tool in tools for name in _functions_of(tool) or ())
+    return tuple(dict.fromkeys("those of a toolset" if name == "MarkedToolset" else name for name in names))
+
+
 def _functions_of(tool: Any) -> dict[str, Any] | None:
     """Return the functions that a tool or a toolset calls, by name; None if it is neither."""
     kinds = {kind.__name__ for kind in type(tool).__mro__ if kind.__module__.startswith("pydantic_ai.")}
