@@ -6,12 +6,12 @@ from collections.abc import Callable, Container, Iterable, Mapping
 from typing import Any
 
 from hexdag_lab.core.base.encoding import composed
-from hexdag_lab.core.base.errors import NotAllowed, Refused, SchemaError, UnboundParameter
+from hexdag_lab.core.base.errors import NotAllowed, Refused, SchemaError, UnboundParameter, UnknownNode
 from hexdag_lab.core.base.limits import large_graph
 from hexdag_lab.core.dag.dag import Dag, unbound_params
 from hexdag_lab.core.dag.formats.untyped import argument, fitted
 from hexdag_lab.core.dag.node import NodeSpec
-from hexdag_lab.core.dag.tasks import is_task
+from hexdag_lab.core.dag.tasks import is_task, why_task_lacks
 from hexdag_lab.core.dag.wiring import MANY
 from hexdag_lab.core.proposals.turn import MAX_MESSAGE
 from hexdag_lab.core.runs.value import ValueRef
@@ -50,9 +50,14 @@ def check_start(
 
 def check_inputs(dag: Dag, inputs: Mapping[str, Any], *, is_planned: bool = False) -> None:
     """Raise `UnboundParameter` for inputs that match nothing, and for required parameters that get no value."""
+    missing = missing_inputs(dag, inputs)
+    for name, source in missing:
+        if is_task(dag.nodes[name]):  # it may as well be a misspelt node
+            fix = f"correct the name, or pass inputs={{{source!r}: …}}"
+            raise UnknownNode(f"{why_task_lacks(name, source, dag, inputs)}; {fix}")
     if inputs and not is_planned:  # else they may be for nodes that agents will add
         check_input_names(dag, inputs)
-    if missing := missing_inputs(dag, inputs):
+    if missing:
         name, param = missing[0]
         text = f"input {param!r} is missing: {name} needs it"
         raise UnboundParameter(f"{text}; start(dag, inputs={{{param!r}: …}})")
@@ -77,7 +82,7 @@ def check_input_names(dag: Dag, inputs: Iterable[str]) -> None:
     }
     for key in inputs:
         node, dot, param = str(key).partition(".")
-        if (param not in free.get(node, ())) if dot else key not in by_name:
+        if key not in by_name and not (dot and param in free.get(node, ())):
             known = ", ".join(sorted(by_name)) or "none"
             raise UnboundParameter(f"input {key!r} matches no free parameter; the graph takes {known}")
 

@@ -10,7 +10,10 @@ import inspect
 from collections.abc import Callable
 from typing import Any
 
-from hexdag_lab.core.dag.tasks import TEXT, do_task
+from hexdag_lab.core.dag.tasks import ESCAPED_INPUTS, RESULTS, TEXT, do_task
+
+#: the agent gets each input of the run by its name, but "task" is the text
+_INPUT_NAMES = {param: name for name, param in ESCAPED_INPUTS.items() if name != TEXT}
 
 
 class Given:
@@ -38,8 +41,9 @@ class GivenTask(Given):
     """Calls an agent's `run` with a task in words. The results come as a dict, so that none can replace the text."""
 
     def __call__(self, *args: Any, **kwargs: Any) -> Any:
-        results = {f"result of {TEXT}" if name == TEXT else name: value for name, value in kwargs["results"].items()}
-        return self.run({TEXT: kwargs[TEXT], **results})
+        results = {f"result of {TEXT}" if name == TEXT else name: value for name, value in kwargs[RESULTS].items()}
+        inputs = {_INPUT_NAMES.get(param, param): kwargs[param] for param in kwargs if param not in ESCAPED_INPUTS}
+        return self.run({TEXT: kwargs[TEXT], **inputs, **results})
 
 
 def given_to(fn: Callable[..., Any], run: Callable[[dict[str, Any]], Any]) -> Given:

@@ -30,7 +30,7 @@ from .structure.entry import Edge, Entry, NodePlace, Specs, downs_of, unbound_pa
 from .structure.levels import levels_and_downs, reached
 from .structure.waves import NodeWaves, WaveMoves, moved, waves_of
 from .subgraphs import check_unused, prefixed, subgraph_name
-from .tasks import is_task
+from .tasks import is_task, run_inputs_of, with_run_inputs
 from .wiring import Wire, check_models, check_wires, rewire, shared, wire
 
 if TYPE_CHECKING:
@@ -93,7 +93,7 @@ class Dag:
 
         Raises:
             CycleError: If the nodes depend on each other in a cycle.
-            UnknownNode: If a node is to run after one that is missing.
+            UnknownNode: If a node is to run after one that is missing. A task then takes the run's input of that name.
             DuplicateNode: If two nodes have the same name.
             InvalidName: If a name cannot be used.
             UnboundParameter: If a parameter or input matches nothing.
@@ -110,11 +110,12 @@ class Dag:
             if any(spec.name == twice and is_task(spec) for spec in specs):  # a number would mislead `after`
                 fix = "give one of the tasks another title=, or name="
             raise DuplicateNode(f"two nodes are named {twice!r}; {fix}")
+        known = names.__contains__
+        specs = [with_run_inputs(spec, known) if spec.deps else spec for spec in specs]
         for spec in specs:
             for dep in spec.deps:
                 if dep not in names:
                     raise unknown_node(dep, names, f"{spec.name} is set to run after it")
-        known = names.__contains__
         wired = ((spec, wire(spec, spec.deps, known, new=shared)) for spec in specs)
         return cls._built({spec.name: Entry(spec.placed(), wires) for spec, wires in wired}, 1)
 
@@ -290,7 +291,7 @@ class Dag:
             >>> dag.add_node(fit.as_node("fit_6", depth=6))
         """
         edit = self._edit()
-        for spec in with_parts([spec_of(node)]):
+        for spec in with_parts([with_run_inputs(spec_of(node), edit.has)]):
             edit.add(spec, wire(spec, spec.deps, edit.has))
         return self._edited(edit)
 
@@ -315,6 +316,9 @@ class Dag:
         old, edit = self.nodes[name], self._edit()
         if isinstance(node, NodeSpec):
             spec = node.but(name=old.name)
+            if is_task(spec):  # it keeps the run's inputs, as it keeps its upstreams
+                inputs = {param: old.inputs[param] for param in old.further_inputs if is_task(old)}
+                spec = with_run_inputs(spec.but(inputs={**inputs, **spec.inputs}), edit.has)
         elif isinstance(node, Node):
             spec = variant(node.spec, old.name, {**own_params(old), **node.spec.params}).with_inputs_of(old)
         else:
@@ -345,7 +349,7 @@ class Dag:
         """Return the graph with one more edge. It fills a parameter by the rules of wiring, or only sets the order.
 
         Args:
-            up: The upstream node.
+            up: The upstream node. For a task, it may also be an input of the run.
             down: The downstream node.
 
         Raises:
@@ -354,6 +358,8 @@ class Dag:
             TypeMismatch: If the types do not fit.
             DagError: If the edge already exists.
         """
+        if name_of(up) not in self and is_task(spec := self.nodes[down]):
+            return self.replace_node(down, spec.after(up))
         edit = self._edit()
         edit.connect_all([(name_of(up), name_of(down))])
         return self._edited(edit)
@@ -369,7 +375,13 @@ class Dag:
             DagError: If there is no such edge.
         """
         edit = self._edit()
-        edit.unlink(name_of(up), name_of(down))
+        source = name_of(up)
+        spec = self.nodes[down]
+        if source in run_inputs_of(spec):
+            inputs = {param: name for param, name in spec.inputs.items() if name != source}
+            edit.respec(spec.but(inputs=inputs), tuple(edge for edge in self.wires(down) if edge.up != source))
+        else:
+            edit.unlink(source, spec.name)
         return self._edited(edit)
 
     def merge_subgraph(self, parent: Any, sub: Dag, *, name: str | None = None) -> Dag:

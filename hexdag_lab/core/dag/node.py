@@ -50,6 +50,8 @@ from .parts import part
 CALLBACKS = ("when", "on_error", "setup")  #: fields that are functions beside the node's own
 MODELS = ("in_model", "out_model")  #: fields that are pydantic models
 TEXT_MODULE = "hexdag_lab.worker.source"  #: has the functions that run proposed text
+#: the functions whose `**` parameter stands for parameters that only the node knows: see `NodeSpec.further_inputs`
+OPEN_FUNCTIONS = frozenset({("hexdag_lab.core.dag.tasks", "do_task"), (TEXT_MODULE, "python_source")})
 SOURCE, DIGEST, REPLACED = "source", "digest", "replaced"  #: the text, its SHA-256, and the text in whose place it came
 TEXT_PARAMS = frozenset({SOURCE, DIGEST, REPLACED})
 NOT_READ = Code("", "", b"")  #: default for `code`: read it from the function
@@ -177,6 +179,22 @@ class NodeSpec:
                 raise UnboundParameter(f"{self.name}: {self.code.name}() has no parameter {param!r}; it takes {takes}")
         return FrozenDict({param: composed(name) for param, name in sorted(self.inputs.items())}) or _NONE
 
+    @property
+    def further_inputs(self) -> tuple[str, ...]:
+        """The parameters that a task or a `python_source` has only because its `inputs` name them.
+
+        They are required, and are wired, keyed and compared like those of any function.
+
+        :meta private:"""
+        if not self.inputs or not self._is_open:
+            return ()
+        own = {param.name for param in self.code.params}
+        return tuple(param for param in self.inputs if param not in own)
+
+    @property
+    def _is_open(self) -> bool:
+        return (self.code.module, self.code.name) in OPEN_FUNCTIONS
+
     def input_for(self, param: str) -> str:
         """The name of the node or of the run's input that a parameter asks for.
 
@@ -187,7 +205,7 @@ class NodeSpec:
         """This spec with the `inputs` of one that it replaces, as far as it has their parameters.
 
         :meta private:"""
-        kept = {param: name for param, name in old.inputs.items() if param in self.wiring.names}
+        kept = {param: name for param, name in old.inputs.items() if self._is_open or param in self.wiring.names}
         return self.but(inputs=kept) if kept else self
 
     def _inherit(self, node: Node[..., Any]) -> None:
@@ -234,6 +252,8 @@ class NodeSpec:
 
         :meta private:"""
         shape = self.code.shape
+        if further := self.further_inputs:
+            shape = Shape((*shape.names, *further), (*shape.required, *further), shape.collector)
         if self.each is None or self.each in shape.required:
             return shape
         names = shape.names if self.each in shape.names else (*shape.names, self.each)
@@ -369,6 +389,7 @@ class NodeSpec:
         """The parameters that need an upstream or an input of the graph."""
         collector = self.code.collector
         own = tuple(p for p in self.code.params if p.required and p.name not in self.params and p.name != collector)
+        own += tuple(Param(name, True) for name in self.further_inputs)
         if self.each is None or self.each in self.params or self.each in self.code.shape.required:
             return own
         return (*own, Param(self.each, True))

@@ -15,12 +15,13 @@ from functools import lru_cache
 from math import isfinite
 from operator import attrgetter
 from typing import Any, Protocol, runtime_checkable
-from unicodedata import normalize
+from unicodedata import category, normalize
 
 from hexdag_lab.core.base.canon import canonical
 from hexdag_lab.core.base.errors import InvalidName, SchemaError
 
 _NAME = re.compile(r"[^\W\d][\w-]{0,127}")
+_NOT_WORD = re.compile(r"\W")
 _NOTHING = Fraction(0)
 _SCHEME = "node/1"
 
@@ -30,7 +31,7 @@ def check_name(name: Any) -> None:
     # Python normalises identifiers to NFKC.
     if (
         type(name) is not str
-        or not _NAME.fullmatch(name)
+        or not (_NAME.fullmatch(name) or _NAME.fullmatch(_without_marks(name)))
         or keyword.iskeyword(name)
         or not (name.isascii() or normalize("NFKC", name) == name)
     ):
@@ -38,6 +39,11 @@ def check_name(name: Any) -> None:
             f"{name!r} is not a valid node name; use at most 128 letters, digits, _ and -, begin with a letter or _, "
             "and avoid Python keywords (for a lambda, write NodeSpec('name', lambda …))"
         )
+
+
+def _without_marks(name: str) -> str:
+    """Return a name with a letter in place of each mark after its beginning, such as a vowel sign of Hindi."""
+    return name[:1] + _NOT_WORD.sub(lambda found: "a" if category(found[0]) in ("Mn", "Mc") else found[0], name[1:])
 
 
 Amount = float | Fraction | Decimal

@@ -3,23 +3,28 @@
 from __future__ import annotations
 
 import keyword
-import re
-from collections.abc import Collection, Container, Mapping
+from collections.abc import Callable, Collection, Container, Iterable, Mapping
 from itertools import chain, count
 from typing import Any, NamedTuple
-from unicodedata import normalize
+from unicodedata import category, normalize
+from unicodedata import name as unicode_name
 
 from hexdag_lab.core.base.errors import NoRetry, SchemaError
 from hexdag_lab.core.base.field_types import brief
 from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.titles import as_title
+from hexdag_lab.core.base.wording import first_few
 
 from .node import NodeSpec
 
 TITLE, TEXT = "title", "task"  #: the parameters of a task
+RESULTS = "results"  #: the parameter that collects the results of its upstreams
+#: a task's parameter for an input of the run, if it cannot have the input's name
+ESCAPED_INPUTS = {name: f"input {name}" for name in (TITLE, TEXT, RESULTS)}
 VERSION = "task 1"  #: stands for the code of `do_task`, so that stored tasks keep their digests
 MAX_TASK = 20_000  #: characters of a task, which voters read whole
 MAX_NAME = 48  #: characters of a name that is made from a title
+MAX_LISTED = 8  #: names in an error
 TITLE_WORDS = 8  #: of a task's text, if it has no title
 
 
@@ -34,7 +39,8 @@ class TaskInWords(NamedTuple):
 def task(agent: Any, text: str, title: str | None = None, **node: Any) -> NodeSpec:
     """Create a node that tells an agent in words what to do. Its result is the agent's.
 
-    The agent's `run` gets `{"task": text}`, and the result of each upstream node under that node's name.
+    The agent's `run` gets `{"task": text}`, and the result of each upstream node under that node's name. A name in
+    `after` that is no node stands for an input of the run, which the agent gets in the same way.
 
     Args:
         agent: The agent that takes it, or its name.
@@ -83,6 +89,30 @@ def task_of(spec: NodeSpec) -> TaskInWords | None:
     return TaskInWords(spec.agent or "", title_for(str(spec.params.get(TITLE, "")), text), text)
 
 
+def with_run_inputs(spec: NodeSpec, is_node: Callable[[str], bool]) -> NodeSpec:
+    """Return a spec as a graph takes it: whatever a task comes after is an input of the run, unless it is a node."""
+    if not spec.deps or not is_task(spec):
+        return spec
+    names = [name for name in spec.deps if name == spec.name or not is_node(name)]
+    if not names:
+        return spec
+    inputs = {ESCAPED_INPUTS.get(name, name): name for name in names}
+    return spec.but(inputs={**spec.inputs, **inputs}, deps=tuple(up for up in spec.deps if up not in names))
+
+
+def run_inputs_of(spec: NodeSpec) -> tuple[str, ...]:
+    """Return the names of the run's inputs that a task takes; none for any other node."""
+    return tuple(spec.inputs[param] for param in spec.further_inputs) if is_task(spec) else ()
+
+
+def why_task_lacks(name: str, source: str, nodes: Iterable[str], inputs: Iterable[str]) -> str:
+    """Say that a task comes after something that is neither a node nor an input of the run, and list those."""
+    node_names = first_few(sorted(set(nodes) - {name}), MAX_LISTED) or "none"
+    input_names = first_few(sorted(map(str, inputs)), MAX_LISTED) or "none"
+    problem = f"there is no node or input {source!r}, but {name} is set to run after it"
+    return f"{problem} (nodes: {node_names}; inputs: {input_names})"
+
+
 def taker_of(spec: NodeSpec) -> str | None:
     """Return the agent of a task; None for any other node."""
     return spec.agent if is_task(spec) else None
@@ -106,14 +136,29 @@ def problem_with(text: object) -> str:
 
 def task_name(title: str, taken: Container[str] = ()) -> str:
     """Return a valid name for a task that is not taken: `find_prices` for "Find prices", and then `find_prices_2`."""
-    words = re.findall(r"[^\W_]+", normalize("NFKC", title.lower()))
-    stem = "_".join(words)[:MAX_NAME].rstrip("_")
+    stem = "_".join(_words(normalize("NFKC", title.lower())))[:MAX_NAME].rstrip("_")
     if not stem or stem == TEXT:
         stem = "the_task"
     elif not stem[0].isalpha() or keyword.iskeyword(stem) or stem == TITLE:
         stem = f"task_{stem}"
     names = chain([stem], (f"{stem}_{number}" for number in count(2)))
     return next(name for name in names if name not in taken)
+
+
+def _words(text: str) -> list[str]:
+    """Return the runs of letters and digits. Hindi, Tamil and Thai write most vowels as marks, which `\\w` misses."""
+    characters = []
+    follows_letter = False
+    for character in text:
+        is_mark = follows_letter and _is_mark(character)
+        characters.append(character if is_mark or character.isalnum() else " ")
+        follows_letter = is_mark or character.isalpha()
+    return "".join(characters).split()
+
+
+def _is_mark(character: str) -> bool:
+    """Whether a character is a part of the letter before it. A variation selector only makes that an emoji."""
+    return category(character) in ("Mn", "Mc") and "VARIATION SELECTOR" not in unicode_name(character, "")
 
 
 def title_for(title: str | None, text: str) -> str:

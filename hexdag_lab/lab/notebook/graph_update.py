@@ -18,6 +18,7 @@ from hexdag_lab.core.dag.code_change import same_node
 from hexdag_lab.core.dag.dag import Dag, unbound_params
 from hexdag_lab.core.dag.node import NodeSpec, all_current, part_of
 from hexdag_lab.core.dag.structure.entry import Entry
+from hexdag_lab.core.dag.tasks import with_run_inputs
 from hexdag_lab.core.dag.wiring import MANY, Wire, wire
 from hexdag_lab.core.machine.history import Divergence, divergence_of, rebased, wired_by_cells, wired_by_vote
 from hexdag_lab.core.machine.state import RunState
@@ -62,6 +63,8 @@ def graph_update(
     `renewed` has new code for nodes that no cell defines. `agreed` is that of earlier updates: if such a node is
     still in the graph, a difference is an edit of its cell."""
     head, cells = state.dag, {spec.name: spec for spec in all_current(defined)}
+    only_inputs = inputs.keys() - cells.keys() - head.nodes.keys() if inputs else set()
+    cells = {name: with_run_inputs(spec, lambda up: up not in only_inputs) for name, spec in cells.items()}
     new = {name: spec.after(sorted(head.dependencies(name))) for name, spec in renewed.items()}
     rewritten: list[str] = []
     same: dict[str, NodeSpec] = {}

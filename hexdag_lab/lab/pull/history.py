@@ -18,7 +18,7 @@ from hexdag_lab.core.dag.code.syntax import bound_by, global_names, parsed
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.formats.spec_data import PLAIN_FIELDS
 from hexdag_lab.core.dag.node import CALLBACKS, DEFAULTS, MODELS, REPLACED, NodeSpec, part_of
-from hexdag_lab.core.dag.tasks import VERSION, is_task
+from hexdag_lab.core.dag.tasks import VERSION, is_task, run_inputs_of
 from hexdag_lab.core.machine.history import revisions_of
 from hexdag_lab.core.machine.state import RunState, Version
 
@@ -147,7 +147,7 @@ def histories(state: RunState, *, notebook: bool, earlier: FunctionText, user: s
             module=source.module if source else spec.code.module,
             code=_code(spec, source, earlier),
             settings=_settings(spec, source, version.dag),
-            deps=frozenset(wire.up for wire in version.dag.wires(name) if spec.input_for(wire.param or "") != wire.up),
+            deps=_deps(spec, version.dag),
             in_file=in_file and not is_forked,
             own_code=(in_file or is_reload) and not is_text(spec),
             by_colleague=by_colleague,
@@ -157,6 +157,12 @@ def histories(state: RunState, *, notebook: bool, earlier: FunctionText, user: s
         restored = version if before.removed else before.restored
         nodes[name] = NodeHistory(name, [*states, revision], renewed=renewed, restored=None if in_file else restored)
     return nodes
+
+
+def _deps(spec: NodeSpec, dag: Dag) -> frozenset[str]:
+    """Return what a file has to name in `deps` or `after`. For a task, that includes the run's inputs."""
+    unnamed = (wire.up for wire in dag.wires(spec.name) if spec.input_for(wire.param or "") != wire.up)
+    return frozenset([*unnamed, *run_inputs_of(spec)])
 
 
 def _edges(name: str, dag: Dag) -> tuple[object, object]:
@@ -223,6 +229,8 @@ def _settings(spec: NodeSpec, source: NodeSource | None, dag: Dag) -> dict[Setti
     _, options["outputs"] = _edges(spec.name, dag)
     if is_task(spec) and spec.version == VERSION:  # `hx.task` sets it
         del options["version"]
+    if run_inputs_of(spec):  # `_deps` has them
+        options["inputs"] = {param: name for param, name in spec.inputs.items() if param not in spec.further_inputs}
     found |= {Setting(name, False): value for name in options if (value := option_value(name, options[name]))}
     written = dict(source.options) if source else {}
     for name in (*CALLBACKS, *MODELS):

@@ -273,7 +273,7 @@ def merge_edges(space: Workspace, history: NodeHistory, *, is_new: bool) -> None
         dag = last.version.dag
         if up in last.deps and not listing and (is_new or not change.in_file):
             _link(space, name, up)
-        elif up not in dag.dependencies(name) and listing:
+        elif up not in {*dag.dependencies(name), *last.deps} and listing:
             _unlink(space, name, up, listing[0])
         else:
             if up in dag and up not in dag.dependencies(name) and not change.in_file and {""} in named.values():

@@ -48,7 +48,7 @@ from .prompts import (
     PROPOSE,
 )
 
-WORD = re.compile(r"[\w-]+")
+WORD = re.compile(r"[\w\u0900-\u0963\u0970-\u0eff-]+")  #: `\w` misses the vowel signs of South Asia's scripts
 
 
 @dataclass(frozen=True)

@@ -12,7 +12,7 @@ from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.speedups import last_answer_to_all
 from hexdag_lab.core.base.wording import natural
 from hexdag_lab.core.dag.dag import Dag
-from hexdag_lab.core.dag.node import part_of
+from hexdag_lab.core.dag.node import NodeSpec, part_of
 from hexdag_lab.core.dag.shown_tasks import shown_params
 from hexdag_lab.core.dag.structure.entry import unbound_params
 from hexdag_lab.core.dag.tasks import task_of
@@ -55,7 +55,7 @@ def node_panel(view: RunView, name: str, found: NodeMetrics, lines: Sequence[Lin
         "ran": rec.code[:12] if rec.code and rec.code != spec.code.digest.hex() else "",
         "result": shown_as_data(view.result_preview(name)),
         "peers": _peers(state, name, found), "failure": failure_of(state, name),
-        "log": run_panel.log(lines, ""), "params": {key: full_repr(value) for key, value in shown_params(spec).items()},
+        "log": run_panel.log(lines, ""), "params": _params(view, spec),
         "inputs": [
             {"node": up, "state": state.nodes[up].state.value, "text": _short(view, up)}
             for up in sorted(state.dag.dependencies(name))[:MOST_INPUTS]
@@ -67,6 +67,15 @@ def node_panel(view: RunView, name: str, found: NodeMetrics, lines: Sequence[Lin
         "notes": _notes(state, name), "note_risks": risks_of_note(state, name) if state.queue is None else [],
         "takes_notes": state.queue is None and not state.finished and why_no_note(name, rec, spec.agent) is None,
     }  # fmt: skip
+
+
+def _params(view: RunView, spec: NodeSpec) -> dict[str, str]:
+    """A node's values. The run's inputs are no boxes of the graph, so a task's are listed here."""
+    values = {key: full_repr(value) for key, value in shown_params(spec).items()}
+    for param in spec.further_inputs:
+        if (ref := view.state.inputs.get(spec.inputs[param])) is not None:
+            values[param] = f"the run's input, {ref.size:,} bytes"
+    return values
 
 
 @last_answer_to_all  # the panel is made again at every update

@@ -17,7 +17,7 @@ from hexdag_lab.core.dag.catalog import Catalog, Operation
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import NodeSpec
-from hexdag_lab.core.dag.tasks import TEXT, TITLE, task, task_name
+from hexdag_lab.core.dag.tasks import TEXT, TITLE, is_task, task, task_name
 from hexdag_lab.lab import Run
 from hexdag_lab.lab.agents.invitation import shared_catalog
 from hexdag_lab.lab.lab import connection_of, lab_of
@@ -76,7 +76,8 @@ def addition(run: Run, viewer: str, message: DoAddStep) -> Changeset:
         operation = _catalog(run, viewer).operation(str(message.get("operation", "")))
         spec = _catalog_node(operation, texts, taken, _sources(dag, texts))
     name = spec.name
-    after = tuple(_node(dag, upstream) for upstream in message.get("after", ()))
+    run_inputs = run.state.inputs if is_task(spec) else ()
+    after = tuple(up if up in run_inputs else _node(dag, up) for up in message.get("after", ()))
     inputs = {str(key): _node(dag, source) for key, source in message.get("inputs", {}).items() if source}
     change = Changeset.on(dag).add_node(spec.but(inputs={**spec.inputs, **inputs}).after(after))
     for target in message.get("before", ()):

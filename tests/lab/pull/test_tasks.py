@@ -80,6 +80,23 @@ def test_the_file_gets_the_tasks_of_the_run(run, path, change):
     assert not run.pull(path)
 
 
+def test_the_file_gets_the_inputs_that_tasks_take_and_loses_those_that_they_give_up(path):
+    path.write_text(FILE.replace(".after(load)", '.after(load, "sales")').replace("[find]", '[find, "notes"]'))
+    with hx.Lab(pool="inline", store="memory://") as lab:
+        lab.add_agent(hx.Agent("writer", does="Writes", run=sorted))
+        run = lab.start(runpy.run_path(str(path))["dag"], {"sales": [1], "notes": "none"})
+        run.wait(60)
+        assert not run.pull(path)
+        new = run.dag.add_node(hx.task("writer", "Sum it.", "Sum").after("notes"))
+        new = new.remove_edge("notes", "draft").add_edge("sales", "draft")
+        change = hx.Changeset.between(run.dag, new).replace_node("draft", new.nodes["draft"], finished="rerun")
+        apply(run, change)
+        run.pull(path)
+        assert digests(runpy.run_path(str(path))["dag"]) == digests(new)
+        assert "inputs=" not in path.read_text()
+        assert not run.pull(path)
+
+
 def test_a_reverted_task_leaves_the_file(run, path):
     apply(run, added(run))
     run.pull(path)

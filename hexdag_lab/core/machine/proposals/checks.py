@@ -9,17 +9,19 @@ is a node's definition. A `Plan` lists the nodes that the change starts, restart
 
 from __future__ import annotations
 
+from collections.abc import Collection, Iterator
 from dataclasses import fields, replace
 from fractions import Fraction
 
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.dag.catalog import has_plain_params, key_of, least_cost
 from hexdag_lab.core.dag.changeset import Changeset
-from hexdag_lab.core.dag.dag import unbound_params
+from hexdag_lab.core.dag.code.proposed_text.run_function import unexpected_arguments, unfilled_parameters
+from hexdag_lab.core.dag.dag import Dag, Entry, unbound_params
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.renaming import nameless_digest
 from hexdag_lab.core.dag.stages import split_graph
-from hexdag_lab.core.dag.tasks import TEXT, is_task, problem_with, task
+from hexdag_lab.core.dag.tasks import TEXT, is_task, problem_with, task, why_task_lacks
 from hexdag_lab.core.machine.budget.item_limit import refusal_of_maps
 from hexdag_lab.core.machine.budget.limits import counts_dollars, plus_change, wanted
 from hexdag_lab.core.machine.execution.attempts import NOTHING, capable, cut_off
@@ -110,8 +112,24 @@ def _input_checks(state: RunState, rebased: Changeset) -> list[Check]:
     if rebased.inputs:  # any node may read an input of the run
         affected_nodes = set(target)
     entries = [target.entries[name] for name in sorted(affected_nodes) if name in target.entries]
-    failures = [_missing_input(entry.spec, param) for entry in entries for param in unbound_params(entry, inputs)]
+    failures = [failure for entry in entries for failure in _input_failures(entry, target, inputs)]
     return failures or [Check("inputs", True, "every required parameter is filled")]
+
+
+def _input_failures(entry: Entry, dag: Dag, inputs: Collection[str]) -> Iterator[Check]:
+    spec = entry.spec
+    for param in unbound_params(entry, inputs):
+        if is_task(spec):
+            text = why_task_lacks(spec.name, spec.input_for(param), dag, inputs)
+            yield Check("after", False, text, spec.name, "name one of these")
+        else:
+            yield _missing_input(spec, param)
+    for param in unfilled_parameters(entry):
+        text = f"{spec.name}: nothing fills the parameter {param!r} of its run()"
+        yield Check("source", False, text, spec.name, "name it like a node that this one comes after")
+    for argument in unexpected_arguments(entry):
+        text = f"{spec.name}: its run() would get {argument!r}, but has no such parameter"
+        yield Check("source", False, text, spec.name, "give run() a parameter for each node that this one comes after")
 
 
 def _missing_input(spec: NodeSpec, param: str) -> Check:

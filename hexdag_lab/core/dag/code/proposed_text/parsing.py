@@ -117,7 +117,7 @@ def checked_parameters(node: str, function: Function, values: Iterable[str]) -> 
     """Return the parameters of a node's new function. `values` names those for which the node has a value.
 
     Raises `SchemaError` for a reserved name, and `UnboundParameter` if the function does not take one of the values."""
-    parameters = _parameters(function.args)
+    parameters = parameters_of(function.args)
     names = {parameter.name for parameter in parameters}
     if reserved := TEXT_PARAMS & names:
         raise SchemaError(f"{function.name}: a parameter cannot be called {min(reserved)} here; give it another name")
@@ -131,7 +131,7 @@ def checked_parameters(node: str, function: Function, values: Iterable[str]) -> 
     return parameters
 
 
-def _parameters(args: ast.arguments) -> list[TextParam]:
+def parameters_of(args: ast.arguments) -> list[TextParam]:
     """Return the parameters in the signature of a `def`, in order. `**kwargs` is included, and `*args` is not."""
     kinds = [
         *(Parameter.POSITIONAL_ONLY for _ in args.posonlyargs),
