@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
-from hexdag_lab.agents.prompt_context import framed, framed_lines
+from hexdag_lab.agents.prompt_context import framed, framed_lines, steps_lines
 from hexdag_lab.core.base.wording import first_few
 from hexdag_lab.core.dag.code.display.hidden import NOTHING_HIDDEN, HiddenCode
 from hexdag_lab.core.dag.conflict import Conflict
@@ -133,5 +133,6 @@ def thread_text(
     verbs, share = {"proposal": "proposed", "request": "requested changes to"}, tokens // 2
     each = max(share // len(remarks), LEAST_TOKENS)
     lines = [f"{one.by} {verbs[one.kind]} {one.proposal}: {framed_lines(one.text, one.by, each)}" for one in remarks]
-    since = framed_lines(revision_diff(state, proposal, values=values, hidden=hidden).text, proposal.proposer, share)
+    diff = revision_diff(state, proposal, values=values, hidden=hidden, tasks_in_words=True)
+    since = framed_lines("\n".join([*steps_lines(diff), diff.text]), proposal.proposer, share)
     return "\n".join(["", f"It revises {old.id}. The review so far:", *lines, f"Changes since {old.id}:", since])

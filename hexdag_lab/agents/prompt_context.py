@@ -28,6 +28,7 @@ from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.shown_tasks import shown_params
 from hexdag_lab.core.dag.structure.entry import existing_nodes
+from hexdag_lab.core.dag.tasks import run_inputs_of, task_of
 from hexdag_lab.core.machine.explain.alert import Alert
 from hexdag_lab.core.machine.explain.diffs import proposal_diff
 from hexdag_lab.core.machine.explain.dry_runs import marked
@@ -47,6 +48,7 @@ FRAME = 40  #: tokens of a frame around several lines, at most
 MAX_DIFF = 40  #: lines of a change
 MAX_SOURCES = 50  #: nodes whose code is looked at for one prompt
 _DIFF = "The code and values that it changes, as a diff:"
+_TASKS = "Its tasks in full:"
 _LEFT_OUT = "… more facts, for which there are too few tokens"
 _PLAIN = re.compile(r"[\w.+-]{1,40}|'[\w.+-]{0,40}'")  #: values that cannot contain instructions
 _NO_NAME = re.compile(r"[^\w .:/@-]")
@@ -294,7 +296,25 @@ def _names(names: list[str], most: int = 6) -> str:
 
 
 def call_text(spec: NodeSpec) -> str:
-    """A node as a call: "fit(C=0.5)". Values other than numbers and single words are marked as untrusted."""
+    """A node as a call, or a task with the beginning of its words."""
+    if (task := task_of(spec)) is None:
+        return python_call(spec)
+    return f"{_brief_call(spec)}: {framed(masked_words(task.text), 'a task', PREVIEW)}"
+
+
+def _brief_call(spec: NodeSpec) -> str:
+    """Like `call_text`, for a reader who gets the whole words of a task elsewhere."""
+    if (task := task_of(spec)) is None:
+        return python_call(spec)
+    text = f"a task for {without_tags(task.agent)}"
+    inputs = run_inputs_of(spec)
+    return f"{text}, with the run's {first_few(inputs, len(inputs))}" if inputs else text
+
+
+def python_call(spec: NodeSpec) -> str:
+    """A node as a call: "fit(C=0.5)". Values other than numbers and single words are marked as untrusted.
+
+    The keys of recordings have tasks in this form too."""
     arguments = [f"{param} from {source}" for param, source in spec.inputs.items()]
     arguments += [f"{key}={_value(value)}" for key, value in shown_params(spec).items()]
     params = ", ".join(arguments)
@@ -319,18 +339,20 @@ def _value(value: Any) -> str:
     return text if _PLAIN.fullmatch(text) else framed(text, "a parameter", PREVIEW)
 
 
-def diff_text(changeset: Changeset, dag: Dag, most: int | None = MAX_DIFF) -> str:
+def diff_text(
+    changeset: Changeset, dag: Dag, most: int | None = MAX_DIFF, *, describe: Callable[[NodeSpec], str] = call_text
+) -> str:
     """A change as computed by the lab, line by line; `dag` is the graph that it is based on."""
     lines = []
     for name in changeset.added:
         spec = changeset.nodes[name].new
         ups = sorted(up for (up, down), edge in changeset.edges.items() if down == name and edge.new)
-        lines.append(f"+ {name}: {call_text(spec) if spec else ''}" + (f" <- {_names(ups)}" if ups else ""))
-    lines += [f"- {name}: {call_text(dag.nodes[name])}" if name in dag else f"- {name}" for name in changeset.removed]
+        lines.append(f"+ {name}: {describe(spec) if spec else ''}" + (f" <- {_names(ups)}" if ups else ""))
+    lines += [f"- {name}: {describe(dag.nodes[name])}" if name in dag else f"- {name}" for name in changeset.removed]
     for name in changeset.changed:
         new = changeset.nodes[name].new
-        old = call_text(dag.nodes[name]) if name in dag else "?"
-        lines.append(f"~ {name}: {old} becomes {call_text(new) if new else ''}, code {_code(new)}")
+        old = describe(dag.nodes[name]) if name in dag else "?"
+        lines.append(f"~ {name}: {old} becomes {describe(new) if new else ''}, code {_code(new)}")
     told = {*changeset.added, *changeset.removed}
     for sign, edges in (("+", changeset.edges_added), ("-", changeset.edges_removed)):
         lines += [f"{sign} edge {up} -> {down}" for up, down in edges if down not in told]
@@ -363,7 +385,8 @@ def proposal_text(
     if proposal.new_rules is not None:
         what = f"{proposal.summary}, as the lines above say"
     elif proposal.raises is None:
-        what = diff_text(hidden.change(proposal.changeset), hidden.graph(state.dag), None if whole else MAX_DIFF)
+        most = None if whole else MAX_DIFF
+        what = diff_text(hidden.change(proposal.changeset), hidden.graph(state.dag), most, describe=_brief_call)
     outline = CardOutline(state, proposal, names_cases=False)
     lines = [
         *map(_alert_text, outline.alerts),
@@ -397,12 +420,19 @@ def proposal_text(
         findings = "\n".join(evidence)
         shown = framed_whole(findings, "the study") if whole else framed_lines(findings, "the study")
         facts.append(f"The evidence of its study:\n{shown}")
-    if diff.text and whole:
-        facts.append(f"{_DIFF}\n{framed_whole(diff.text, proposal.proposer)}")
-    elif diff.text:  # it gets the tokens that are left, and says itself how many lines did not fit
-        left = tokens - tokens_of("\n".join([*facts, _DIFF, reason]))
-        facts.append(f"{_DIFF}\n{framed_lines(diff.text, proposal.proposer, left)}")
+    tasks = "\n".join(steps_lines(diff))
+    for heading, text in ((_TASKS, tasks), (_DIFF, diff.text)):
+        if text and whole:
+            facts.append(f"{heading}\n{framed_whole(text, proposal.proposer)}")
+        elif text:  # it gets the tokens that are left, and says itself how many lines did not fit
+            left = tokens - tokens_of("\n".join([*facts, heading, reason]))
+            facts.append(f"{heading}\n{framed_lines(text, proposal.proposer, left)}")
     return "\n".join([*facts, reason])
+
+
+def steps_lines(diff: TextDiff) -> list[str]:
+    """The nodes that a diff has in words, each with the whole text of its task."""
+    return [line for step in diff.steps for line in (str(step), *step.quotes)]
 
 
 def _alert_text(alert: Alert) -> str:
@@ -464,7 +494,7 @@ def _diff(state: RunState, proposal: Proposal, values: bool, hidden: HiddenCode)
         change.changed or change.results or change.inputs
     ):
         return TextDiff("\n".join(hidden.change(change).source_diff(state.dag)))
-    return proposal_diff(state, proposal, values=values, hidden=hidden)
+    return proposal_diff(state, proposal, values=values, hidden=hidden, tasks_in_words=True)
 
 
 def _cut(lines: list[str], tokens: int) -> list[str]:

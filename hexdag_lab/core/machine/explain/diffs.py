@@ -45,6 +45,7 @@ def proposal_diff(
     prompts: Prompts = (),
     names_known: bool = False,
     in_words: bool = False,
+    tasks_in_words: bool = False,
 ) -> TextDiff:
     """Return the diff of a proposal as it was made, against the version that it was made on.
 
@@ -58,6 +59,7 @@ def proposal_diff(
         prompts: The numbers by which the reader knows the cells of a notebook; without them, cells go by position.
         names_known: Whether a new node only names the helpers that the graph has already.
         in_words: Whether nodes become steps in words, so that the text has only new code and long values.
+        tasks_in_words: Whether only tasks do.
     """
     base, change = state.versions[proposal.base - 1], proposal.first or proposal.changeset
     labels = labels_of(state, proposal)
@@ -70,7 +72,8 @@ def proposal_diff(
         hidden=hidden,
         prompts=prompts,
         names_known=names_known,
-        known=_known_code(state, base.dag, change) if in_words else None,
+        known=_known_code(state, base.dag, change) if in_words or tasks_in_words else None,
+        only_tasks=not in_words,
     )
     if graph is None:
         differ.graph(base.dag, change)
@@ -128,6 +131,7 @@ def revision_diff(
     hidden: HiddenCode = NOTHING_HIDDEN,
     prompts: Prompts = (),
     in_words: bool = False,
+    tasks_in_words: bool = False,
 ) -> TextDiff:
     """Return what a revision changes against the proposal that it answers; empty for a first proposal."""
     old = previous(state, proposal)
@@ -139,8 +143,16 @@ def revision_diff(
         labels = "earlier", "revised"
     by_owner = proposal.by == state.owner
     base = state.version_of(two.base) or state.versions[proposal.base - 1]
-    known = _known_code(state, base.dag, two) if in_words else None
-    differ = Differ(labels, partial(_is_owners, state), by_owner=by_owner, hidden=hidden, prompts=prompts, known=known)
+    known = _known_code(state, base.dag, two) if in_words or tasks_in_words else None
+    differ = Differ(
+        labels,
+        partial(_is_owners, state),
+        by_owner=by_owner,
+        hidden=hidden,
+        prompts=prompts,
+        known=known,
+        only_tasks=not in_words,
+    )
     before = _applied(one, base.dag, (state.version_of(one.base) or state.versions[old.base - 1]).dag)
     after = _applied(two, base.dag)
     if before is not None and after is not None:

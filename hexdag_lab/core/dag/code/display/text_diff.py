@@ -123,6 +123,7 @@ class Differ:
         prompts: The numbers by which the reader knows the cells of a notebook; without them, cells go by position.
         names_known: Whether a new node only names the helpers that the graph has already, if they are long.
         known: The code that the reader knows. With it, nodes become steps in words, and the diff has only the rest.
+        only_tasks: Whether only tasks become such steps.
     """
 
     def __init__(
@@ -136,6 +137,7 @@ class Differ:
         prompts: Prompts = (),
         names_known: bool = False,
         known: KnownCode | None = None,
+        only_tasks: bool = False,
     ) -> None:
         self._old_label, self._new_label = labels
         self._is_owners = is_owners
@@ -145,6 +147,7 @@ class Differ:
         self._prompts = prompts
         self._names_known = names_known
         self._known = known
+        self._only_tasks = only_tasks
         self._steps: list[WordedStep] = []
         self._shown: set[tuple[str | None, str | None]] = set()  # the old and new text of each definition so far
         self._sections: list[str] = []
@@ -180,15 +183,20 @@ class Differ:
                 self.section(name, old="", new=f"# This change is {HIDDEN}.", whole=False)
             elif old and new and (texts := form.changed_texts(old.spec, new.spec, self._prompts)) is not None:
                 self._add_text_diffs(texts)
-            elif self._known is None or not form.defines_nodes:
+            elif not (form.defines_nodes and self._is_worded(old, new)):
                 self._add_node_diff(name, old, new, still_used, in_words=False)
             elif old or new:
                 steps.append(self._add_step(name, old, new, still_used))
         self._steps += in_running_order(steps, change.edges_added)
 
+    def _is_worded(self, *sides: Entry | None) -> bool:
+        if self._known is None:
+            return False
+        return not self._only_tasks or all(is_task(entry.spec) for entry in sides if entry is not None)
+
     def notes(self, changes: Mapping[str, NoteChange]) -> None:
         """Add the notes of a change to the steps, if those were asked for."""
-        if self._known is not None:
+        if self._known is not None and not self._only_tasks:
             self._steps = with_notes(self._steps, changes)
 
     def _add_step(self, name: str, old: Entry | None, new: Entry | None, still_used: _DefinitionsInUse) -> WordedStep:
