@@ -15,6 +15,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import Future
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from itertools import count, pairwise
 from math import isfinite
 from typing import Annotated, Any
@@ -33,6 +34,7 @@ from hexdag_lab.agents.prompt_context import (
     proposal_text,
     unread_text,
 )
+from hexdag_lab.agents.run_inputs import RunInputs
 from hexdag_lab.agents.task_operations import task_operations
 from hexdag_lab.core.base.errors import DagError, HexdagError, Refused
 from hexdag_lab.core.base.frozen import FrozenDict
@@ -63,6 +65,7 @@ from hexdag_lab.runtime.agents.stored_catalog import catalog_for
 from hexdag_lab.runtime.publish.call_context import unread_messages, why_call_is_unreadable
 from hexdag_lab.runtime.publish.case_so_far import case_so_far
 from hexdag_lab.runtime.publish.results_shown import Receipt
+from hexdag_lab.runtime.publish.run_view import read_input
 from hexdag_lab.worker.question_node import question as ask_node
 
 from .assistant_view import AssistantView
@@ -337,8 +340,10 @@ class Toolbox:
 
         def make(target: Run) -> ProposalHandle:
             operations = self._operations(target)
-            answer = change_form(operations, sorted(target.dag.nodes)).model_validate({"reason": "", "steps": steps})
-            change = change_of(answer, target.dag, operations)
+            inputs = RunInputs(target.state.inputs, partial(read_input, target.view))
+            form = change_form(operations, sorted(target.dag.nodes), inputs=list(inputs))
+            answer = form.model_validate({"reason": "", "steps": steps})
+            change = change_of(answer, target.dag, operations, inputs=inputs)
             if isinstance(change, list):
                 raise DagError("; ".join(change))
             handling = {**change.handling, **dict.fromkeys(change.removed, Handling("restart", "keep"))}
@@ -574,6 +579,7 @@ class Toolbox:
 
     def catalogue(self) -> dict[str, Any]:
         """The operations that `propose` builds new nodes from, with their parameters, and the form of its steps."""
+        run = self._latest_run()
         listed = [
             {
                 "name": one.name,
@@ -584,16 +590,20 @@ class Toolbox:
                 "cost": float(one.spec.cost),
                 "needs": sorted(one.spec.requires),
             }
-            for one in self._operations(self._latest_run())
+            for one in self._operations(run)
         ]
-        return {"operations": listed, "steps": list(STEPS)}
+        if run is None or not run.state.inputs:
+            return {"operations": listed, "steps": list(STEPS)}
+        inputs = {"names": sorted(run.state.inputs), "use": 'a task gets those that its "after" names'}
+        return {"operations": listed, "steps": list(STEPS), "inputs": inputs}
 
     def change_schema(self) -> dict[str, Any] | None:
         """The JSON schema of a change of the latest run; None without an active run."""
         run = self._latest_run()
         if run is None:
             return None
-        return change_form(self._operations(run), sorted(run.dag.nodes)).model_json_schema()
+        form = change_form(self._operations(run), sorted(run.dag.nodes), inputs=sorted(run.state.inputs))
+        return form.model_json_schema()
 
     def _latest_run(self) -> Run | None:
         try:

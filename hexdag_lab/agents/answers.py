@@ -10,15 +10,18 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from fractions import Fraction
-from functools import lru_cache
+from functools import lru_cache, partial
 from typing import Annotated, Any, Literal, Union
 
-from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, create_model, model_validator
+from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, create_model, field_validator, model_validator
 from typing_extensions import TypeAliasType
 
 from hexdag_lab.core.base.errors import DagError
+from hexdag_lab.core.base.secrets import masked_words
+from hexdag_lab.core.base.wording import first_few, shortened
 from hexdag_lab.core.dag.catalog import Operation
 from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.code.proposed_text.run_function import is_python_source
 from hexdag_lab.core.dag.code.signature.annotations import is_open
 from hexdag_lab.core.dag.tasks import is_task
 from hexdag_lab.core.votes.ballot import Ballot, Choice, plain_word
@@ -26,6 +29,7 @@ from hexdag_lab.core.votes.ballot import Ballot, Choice, plain_word
 from .change_steps import ADD as ADD
 from .change_steps import SET_PROMPT
 from .change_steps import change_of as change_of
+from .compact_schema import EXISTING_NODE, NEW_NODE, NODE, PROMPT, SOURCE
 from .signatures import input_names, wanted_type
 
 MAX_STEPS = 12
@@ -35,6 +39,7 @@ MAX_NEW_IN_PLAN = 20
 MAX_TASKS_IN_PLAN = 60  #: new nodes, if agents take tasks, since a task cannot be a map
 MAX_NAMED = 60  #: up to this many nodes, the schema lists their names, so that the model cannot use others
 MAX_REASON = 1500  #: characters; it is also the answer to a question in words
+MAX_BALLOT_REASON = 400
 
 _Scalar = str | int | float | bool
 
@@ -43,11 +48,24 @@ class _Form(BaseModel):
     model_config = ConfigDict(extra="forbid")
 
 
+def _cut_to(most: int) -> Any:
+    """A validator that shortens a long reason. Some providers cannot enforce `maxLength`, and the answer must count."""
+
+    def cut(reason: Any) -> Any:
+        if not isinstance(reason, str) or len(reason) <= most:
+            return reason
+        return shortened(masked_words(reason), most)  # no mask would find half of a key
+
+    return field_validator("reason", mode="before")(cut)
+
+
 class BallotAnswer(_Form):
     """A vote. The reason comes first, so that it is thought of before the decision is said."""
 
-    reason: str = Field(max_length=400, description="why, in a sentence or two")
+    reason: str = Field(max_length=MAX_BALLOT_REASON, description="why, in a sentence or two")
     decision: Annotated[Literal["abstain", "reject", "request_changes", "approve"], BeforeValidator(plain_word)]
+
+    _cut_reason = _cut_to(MAX_BALLOT_REASON)
 
     def ballot(self) -> Ballot:
         """The ballot for this answer."""
@@ -91,24 +109,30 @@ def _change_form(
     has_takers = any(is_task(operation.spec) for operation in operations)
     labels = [f"new{number + 1}" for number in range(most_new(plans, has_takers=has_takers))]
     parts = [part for operation in operations for part in operation.spec.outputs]
-    new = _one_of("NewNode", [], labels)
-    node = _one_of("Node", [*names, *parts], labels)
-    source = _one_of("Source", [*names, *parts, *inputs], labels)
-    steps = [_add_step(operation, new, node, source, plans, len(labels)) for operation in operations]
+    new = _one_of(NEW_NODE, [], labels)
+    node = _one_of(NODE, [*names, *parts], labels)
+    source = _one_of(SOURCE, [*names, *parts, *inputs], labels)
+    node_or_input = source if inputs else node  # without inputs, one list of names is enough
+    steps = []
+    for operation in operations:
+        takes_inputs = is_task(operation.spec) or is_python_source(operation.spec)
+        steps.append(_add_step(operation, new, node_or_input if takes_inputs else node, source, plans, len(labels)))
     if removes and names:
-        there = _one_of("ExistingNode", names, [])
+        there = _one_of(EXISTING_NODE, names, [])
         steps.append(_step("remove_node", name=there))
-        steps += [_step(verb, up=node, down=node) for verb in ("add_edge", "remove_edge")]
+        up = node_or_input if has_takers else node
+        steps += [_step(verb, up=up, down=node) for verb in ("add_edge", "remove_edge")]
         if plans:
             steps.append(_step("set_param", name=node, param=str, value=_Scalar | list[_Scalar]))
             steps.append(_step("set_input", name=node, param=str, source=source))
             steps.append(_step("rerun", name=there))
     if prompts:
-        steps.append(_step(SET_PROMPT, prompt=_one_of("Prompt", prompts, []), text=str))
+        steps.append(_step(SET_PROMPT, prompt=_one_of(PROMPT, prompts, []), text=str))
     step: Any = Annotated[Union[tuple(steps)], Field(discriminator="do")] if len(steps) > 1 else steps[0]  # noqa: UP007
     return create_model(
         "Change",
         __base__=_Form,
+        __validators__={"_cut_reason": _cut_to(MAX_REASON)},
         reason=(str, Field(max_length=MAX_REASON, description="why, in a sentence or two")),
         steps=(list[step], Field(max_length=most, description="no steps: change nothing")),
         title=(str | None, Field(None, description="a few words, as the heading of the change")),
@@ -148,13 +172,26 @@ class WordsAnswer(_Form):
     reason: str = Field(max_length=MAX_REASON)
     steps: list[str] = Field(max_length=0)
 
+    _cut_reason = _cut_to(MAX_REASON)
+
 
 def _one_of(title: str, names: Sequence[str], labels: Sequence[str]) -> Any:
     """A type with a name, so that the schema lists its values once. OpenAI takes 1,000 of them in all."""
     if len(names) > MAX_NAMED:
         return str
     alias: Any = TypeAliasType
-    return alias(title, Literal[(*names, *labels)])
+    known: Any = Literal[(*names, *labels)]
+    return alias(title, Annotated[known, BeforeValidator(partial(_known_name, names, labels))])
+
+
+def _known_name(names: Sequence[str], labels: Sequence[str], name: Any) -> Any:
+    """Say which names there are. A model whose schema has plain strings learns that only here."""
+    if name in names or name in labels:
+        return name
+    choices = [first_few(names, MAX_NAMED)] if names else []
+    if labels:
+        choices.append(f"new1, new2 and so on up to {labels[-1]} for the nodes that this answer adds")
+    raise ValueError(f"{name!r:.80} cannot be named here; use {', or '.join(choices)}")
 
 
 def _step(verb: str, **kinds: Any) -> type[BaseModel]:

@@ -15,23 +15,26 @@ from hexdag_lab.core.base.errors import CycleError, DagError
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.catalog import Operation, has_plain_params, key_of
 from hexdag_lab.core.dag.changeset import Changeset, Handling
+from hexdag_lab.core.dag.code.proposed_text.run_function import is_python_source
 from hexdag_lab.core.dag.code.signature.annotations import is_open
 from hexdag_lab.core.dag.conflict import Conflict
 from hexdag_lab.core.dag.dag import Dag
-from hexdag_lab.core.dag.node import NodeSpec
-from hexdag_lab.core.dag.tasks import task_name, title_for
+from hexdag_lab.core.dag.node import SOURCE, NodeSpec
+from hexdag_lab.core.dag.tasks import is_task, task_name, title_for, why_task_lacks
+from hexdag_lab.core.dag.wiring import MANY
 from hexdag_lab.core.machine.proposals.checks import cap_checks, examine
 from hexdag_lab.core.machine.proposals.other_results import run_again
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Check, Proposal
 
+from .planned_source import connect_source, parameter_names
 from .run_inputs import RunInput
 from .signatures import fits, input_names, result_type, type_text, wanted_type
 from .task_operations import TaskParams
 
 ADD = "add "  #: before the name of an operation, in `do`
 SET_PROMPT = "set_prompt"
-_NEW = re.compile(r"new[1-9]\d?")
+NEW = re.compile(r"new[1-9]\d?")  #: what an answer calls the nodes that it adds
 _RUNS_AGAIN = Handling("restart", "rerun")
 #: by the rule of a check, in place of its own fix, which is Python
 _FIXES = {
@@ -44,6 +47,7 @@ _FIXES = {
     "budget": "propose less, or answer with no steps and say that the budget is too small",
     "caps": "propose less, or answer with no steps",
     "task": "write the task again",
+    "source": 'run() needs one parameter for each name in "after", with that name, such as new1',
 }
 _OTHER_FIX = "propose something else, or answer with no steps and say why"
 
@@ -103,7 +107,10 @@ def new_names(answer: Any, dag: Dag, inputs: Iterable[str] = ()) -> dict[str, st
 def in_own_names(error: str, names: Mapping[str, str]) -> str:
     """An error with new nodes as the answer calls them, since the form does not have the lab's names yet."""
     labels = {name: label for label, name in names.items()}
-    return re.sub(r"[\w-]+", lambda word: labels.get(word[0], word[0]), error)
+    if not labels:
+        return error
+    longest_first = "|".join(map(re.escape, sorted(labels, key=len, reverse=True)))
+    return re.sub(rf"(?<![\w-])(?:{longest_first})(?![\w-])", lambda name: labels[name[0]], error)
 
 
 class _Draft:
@@ -141,7 +148,9 @@ class _Draft:
                 if needed in self.errors:
                     self.errors[number] = ""
                     return
+            before = self.change
             self._apply(step)
+            self._check_tasks(before)
         except CycleError as error:
             self.errors[number] = f"steps[{number + 1}] ({step.do}): {' -> '.join(error.path)} would be a cycle"
         except DagError as error:
@@ -157,6 +166,10 @@ class _Draft:
                 self.change = self.change.remove_edge(self._named(step.up), self._named(step.down))
             case "rerun":
                 self.reruns.add(self.dag.nodes[step.name].name)
+            case "set_param" if step.param == SOURCE and self._is_code(self._named(step.name)):
+                self._mend(self._named(step.name), step.value)
+            case "set_input" if self._is_code(self._named(step.name)):
+                self._set_code_input(self._named(step.name), step.param, self._named(step.source))
             case "set_param":
                 spec = self._without(self._named(step.name), step.param)
                 value = self._checked_value(spec, step.param, step.value)
@@ -187,11 +200,70 @@ class _Draft:
         # Only a planner's form has values for inputs that the operation's own model lacks.
         further = [param for param in input_names(operation) if param not in operation.model.model_fields]
         values = {param: value for param in further if (value := params.pop(param, None)) is not None}
+        if is_python_source(operation.spec):
+            self.change = self.change.add_node(self._connect(operation.node(name, params), after))
+            return
         spec = operation.node(name, params, dict.fromkeys(after))
         spec = spec.but(params={**spec.params, **values}, inputs={**spec.inputs, **sources})
         for param, source in sources.items():
             self._check_source(spec, param, source)
         self.change = self.change.add_node(spec)
+
+    def _check_tasks(self, before: Changeset) -> None:
+        """Refuse the step that has followed `before`, if it gives a task something that a model cannot give it."""
+        assert before.target is not None
+        for name, spec in self.change.new_specs.items():
+            if not spec.inputs or not is_task(spec):
+                continue
+            old = before.target.nodes.get(name)
+            new_sources = set(spec.inputs.values()).difference(old.inputs.values() if old else ())
+            for source in sorted(new_sources - self.dag.dependencies(name)):
+                if problem := self._why_not_given(name, source):
+                    self.change = before
+                    raise DagError(problem)
+
+    def _why_not_given(self, task: str, source: str) -> str:
+        if source not in self._inputs:
+            return f"{why_task_lacks(task, source, self.dag, self._inputs)}; name one of these, or add it in a step"
+        if withheld := self._inputs[source].withheld:
+            return f"a task cannot get the input {source}, because it {withheld}; leave it out"
+        return ""
+
+    def _is_code(self, name: str) -> bool:
+        """Whether a node is a `python_source` of the catalog."""
+        spec = self.dag.nodes[name]
+        return is_python_source(spec) and key_of(spec) in self._by_key
+
+    def _connect(self, spec: NodeSpec, after: Iterable[str]) -> NodeSpec:
+        node = connect_source(spec, after, labels=self.names, nodes=self.dag, inputs=self._inputs)
+        for param, source in node.inputs.items():
+            self._check_source(node, param, source)
+        return node
+
+    def _mend(self, name: str, text: Any) -> None:
+        """Give a `python_source` a new text. Its parameters keep their sources, and new ones are connected."""
+        old = self.dag.nodes[name]
+        wires = self.dag.wires(name)
+        params = self._by_key[key_of(old)].node(name, {SOURCE: text}).params
+        for wire in wires:
+            self.change = self.change.remove_edge(wire.up, name)
+        # A node that the old text took by its name is no longer needed, unless the new text names it too.
+        dropped = set(parameter_names(old.params[SOURCE])).difference(parameter_names(text))
+        after = [wire.up for wire in wires if wire.param == MANY and wire.up not in dropped]
+        self._replace(self._connect(old.but(params=params), after))
+
+    def _set_code_input(self, name: str, param: str, source: str) -> None:
+        spec = self.dag.nodes[name]
+        takes = parameter_names(spec.params[SOURCE])
+        if param not in takes:
+            raise DagError(f"run() of {name} has no parameter {param!r}; it has {', '.join(takes) or 'none'}")
+        if source == name:
+            raise CycleError((source, source))
+        for wire in self.dag.wires(name):
+            if wire.param == param or wire == (param, MANY):
+                self.change = self.change.remove_edge(wire.up, name)
+        self._check_source(spec, param, source)
+        self._replace(spec.but(inputs={**spec.inputs, param: source}))
 
     def _check_source(self, spec: NodeSpec, param: str, source: str) -> None:
         """Refuse `source` for the parameter if it is unknown, has a secret, or has the wrong type."""
@@ -217,8 +289,10 @@ class _Draft:
     def _without(self, name: str, param: str) -> NodeSpec:
         """Cut the edge into a parameter, and return the node's spec with nothing for that parameter."""
         spec = self.dag.nodes[name]
-        takes = list(spec.wiring.names)
-        if not has_plain_params(spec):
+        takes = [key for key in spec.wiring.names if key not in spec.further_inputs]
+        if self._is_code(name):
+            takes = [SOURCE]
+        elif not has_plain_params(spec):
             takes = []
         elif operation := self._by_key.get(key_of(spec)):
             takes = list(dict.fromkeys([*input_names(operation), *operation.model.model_fields]))
@@ -269,6 +343,11 @@ def _sources(step: Any) -> dict[str, Any]:
 
 def _mentioned(step: Any) -> Iterator[str]:
     """The nodes and inputs that have to be there before a step."""
+    code = getattr(getattr(step, "params", None), SOURCE, None)
+    if step.do == "set_param" and step.param == SOURCE:
+        code = step.value
+    if isinstance(code, str):  # its parameters may name new nodes
+        yield from (name for name in parameter_names(code) if name != step.name)
     if not step.do.startswith(ADD):
         yield from (getattr(step, field, "") for field in ("name", "up", "down", "source"))
         return
@@ -279,7 +358,7 @@ def _mentioned(step: Any) -> Iterator[str]:
 
 def _refuse_node_as_value(param: str, value: Any) -> None:
     for item in value if isinstance(value, list) else [value]:
-        if isinstance(item, str) and _NEW.fullmatch(item):
+        if isinstance(item, str) and NEW.fullmatch(item):
             fix = f'for the result of that node, write "inputs": {{"{param}": "{item}"}}'
             raise DagError(f'{param} would get the text "{item}"; {fix}')
 

@@ -5,18 +5,21 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator
 from graphlib import TopologicalSorter
+from itertools import count
 from typing import Any
 
 from hexdag_lab.core.dag.catalog import operation_of
 from hexdag_lab.core.dag.code.secrets import masked
-from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.dag.code.source.text_nodes import is_text
+from hexdag_lab.core.dag.node import DIGEST, NodeSpec
+from hexdag_lab.core.dag.tasks import is_task, run_inputs_of, taker_of
 from hexdag_lab.core.dag.wiring import MANY
 from hexdag_lab.core.machine.explain.conversation import thread
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.studies.node_prompts import sentences_of
 
-from .change_steps import ADD, SET_PROMPT
+from .change_steps import ADD, NEW, SET_PROMPT
 from .prompt_context import framed, framed_whole, without_tags
 
 MAX_MESSAGES = 10  #: earlier ones in a prompt
@@ -69,7 +72,12 @@ def _labels(proposal: Proposal) -> dict[str, str]:
     order = TopologicalSorter[str]()
     for name in change.added:
         order.add(name, *(up for up, down in change.edges if down == name and up in change.added))
-    return {name: f"new{number}" for number, name in enumerate(order.static_order(), 1)}
+    # The text of a `python_source` has labels as its parameters, so those nodes keep theirs.
+    sources = (pair for spec in change.new_specs.values() for pair in spec.inputs.items())
+    by_label = {param: source for param, source in sources if NEW.fullmatch(param) and source in change.added}
+    fixed_labels = {name: label for label, name in by_label.items()}
+    free = (label for number in count(1) if (label := f"new{number}") not in by_label)
+    return {name: fixed_labels.get(name) or next(free) for name in order.static_order()}
 
 
 def _steps(state: RunState, proposal: Proposal, labels: dict[str, str]) -> Iterator[dict[str, Any]]:
@@ -79,12 +87,14 @@ def _steps(state: RunState, proposal: Proposal, labels: dict[str, str]) -> Itera
         spec = change.new_specs[name]
         wires = [edge.new for (_, down), edge in change.edges.items() if down == name and edge.new]
         inputs = {**spec.inputs, **{param: up for up, param in wires if param and param != MANY}}
+        after = [up for up, param in wires if param not in inputs]
+        after += [inputs.pop(param) for param in spec.further_inputs]  # the form has no field for these
         yield {
-            "do": ADD + (operation_of(state.operations, spec) or spec.code.name),
+            "do": ADD + (taker_of(spec) or operation_of(state.operations, spec) or spec.code.name),
             "name": label,
             "inputs": {param: labels.get(source, source) for param, source in inputs.items()},
-            "after": [labels.get(up, up) for up, param in wires if param not in inputs],
-            "params": masked("", dict(spec.params)),
+            "after": [labels.get(up, up) for up in after],
+            "params": masked("", _written_params(spec)),
         }
     base = state.versions[proposal.base - 1].dag
     settings = [
@@ -102,15 +112,25 @@ def _steps(state: RunState, proposal: Proposal, labels: dict[str, str]) -> Itera
     yield from ({"do": "rerun", "name": name} for name in sorted(change.results))
 
 
+def _written_params(spec: NodeSpec) -> dict[str, Any]:
+    """The parameters that a model writes. The lab adds the digest of a text, and would refuse an outdated one."""
+    return {param: value for param, value in spec.params.items() if not (is_text(spec) and param == DIGEST)}
+
+
 def _settings(old: NodeSpec | None, new: NodeSpec, labels: dict[str, str]) -> Iterator[dict[str, Any]]:
     """The steps that turn the node `old` into `new`: its prompts, parameters and inputs."""
     if old is not None and new.code.has_new_prompt and old.code != new.code:
         for name, text in sorted(sentences_of(new).items() - sentences_of(old).items()):
             yield {"do": SET_PROMPT, "prompt": name, "text": text}
         return
-    for param, value in new.params.items():
+    for param, value in _written_params(new).items():
         if old is None or old.data.get(param) != new.data[param]:
             yield {"do": "set_param", "name": new.name, "param": param, "value": masked(param, value)}
+    if is_task(new) and old is not None:
+        for verb, spec, other in (("remove_edge", old, new), ("add_edge", new, old)):
+            names = sorted(set(run_inputs_of(spec)) - set(run_inputs_of(other)))
+            yield from ({"do": verb, "up": name, "down": new.name} for name in names)
+        return
     for param, source in new.inputs.items():
         if old is None or old.inputs.get(param) != source:
             yield {"do": "set_input", "name": new.name, "param": param, "source": labels.get(source, source)}

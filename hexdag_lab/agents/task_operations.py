@@ -8,19 +8,23 @@ from typing import Any
 
 from pydantic import BaseModel, ConfigDict, Field
 
+from hexdag_lab.core.base.wording import first_few
 from hexdag_lab.core.dag.catalog import Operation
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.tasks import TEXT, TITLE, task
 from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.votes.agent import Seat
 
 from .prompt_context import without_tags
 
-# The example is a real plan, because a small model copies placeholders such as "WHAT TO DO" into its tasks.
+MAX_TOOLS = 20  #: that are named for one agent
 HOW_TO_ADD_TASKS = """How to add tasks: write one step for each, and make them differ.
 - "do" is "add" and the agent's name. "name" is new1, new2 and so on. "params" has a short "title", and the "task" in
   full sentences.
-- The agent gets the goal, its task, and the results of the nodes in "after", and nothing else. Tasks that do not wait
-  for each other run at the same time.
+- The agent gets the goal, its task, and what you name in "after", and nothing else. "after" takes nodes, for their
+  results, and inputs of the run, which the agent gets whole. Tasks that do not wait for each other run at once."""
+# For small models. It is a real plan, because they copy placeholders such as "WHAT TO DO" into their tasks.
+EXAMPLE_PLAN = """
 An example for another goal, "Plan a trip to Rome", with the agents concierge and guide:
 {"reason": "One agent picks hotels, and another plans the days.", "steps": [
 {"do": "add concierge", "name": "new1", "after": [], "params": {"title": "Pick hotels", "task": "Pick two in Rome."}},
@@ -61,7 +65,15 @@ def _operation(agent: str, name: str, does: str) -> Operation:
     return TaskOperation(task(agent, does), name, without_tags(does), TaskParams)
 
 
-def takers_text(operations: Iterable[Operation]) -> str:
+def takers_text(operations: Iterable[Operation], seats: Mapping[str, Seat]) -> str:
     """Return the part of a prompt that says who takes tasks."""
-    lines = [f"- {operation.name}: {operation.doc}" for operation in operations]
+    lines = [f"- {taker.name}: {taker.doc}{_tools_text(seats[taker.spec.agent or ''])}" for taker in operations]
     return "\n".join(["Agents that take tasks in words. Each counts as an operation:", *lines])
+
+
+def _tools_text(seat: Seat) -> str:
+    if seat.tools is None:
+        return ""
+    if not seat.tools:
+        return " (no tools: it cannot look anything up, run code or act)"
+    return f" (its tools: {without_tags(first_few(seat.tools, MAX_TOOLS))})"

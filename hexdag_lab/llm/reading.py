@@ -5,6 +5,7 @@ A result with `preview=False` is hidden from models, as it is on screens.
 
 from __future__ import annotations
 
+import asyncio
 import logging
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from fnmatch import fnmatchcase
@@ -21,7 +22,7 @@ from hexdag_lab.agents.prompt_context import (
     nearest,
     neighbourhood,
 )
-from hexdag_lab.agents.run_inputs import RunInput, describe_inputs
+from hexdag_lab.agents.run_inputs import RunInput, RunInputs
 from hexdag_lab.agents.whole_inputs import WholeInputs
 from hexdag_lab.core.base.wording import and_more, natural
 from hexdag_lab.core.dag.code.secrets import masked
@@ -71,8 +72,11 @@ def stages_read(mind: Mind, run: RunView) -> list[str]:
     return [name for name in nodes_read(mind, run.state.dag) if is_stage(run.state, name)]
 
 
-def described_inputs(run: RunView) -> dict[str, RunInput]:
-    return describe_inputs(run.state.inputs, partial(read_input, run))
+async def described_inputs(run: RunView, *, loads_large: bool = False) -> dict[str, RunInput]:
+    inputs = RunInputs(run.state.inputs, partial(read_input, run), loads_large=loads_large)
+    if not inputs:
+        return {}
+    return await asyncio.to_thread(lambda: dict(inputs))  # other agents share this loop, and a table loads slowly
 
 
 def why_unreadable(agent: str, node: str) -> str:

@@ -23,6 +23,7 @@ from hexdag_lab.agents.prompt_context import (
     diff_text,
     framed_whole,
     proposal_text,
+    python_call,
     tool_call_text,
     unread_text,
 )
@@ -90,7 +91,7 @@ class Votes:
         tested = tested_text(context.run, proposal.id, stages_read(self.mind, context.run))
         prompt = [
             goal_text(self.mind, masked_words(state.discussion.goal)),
-            *inputs_text(described_inputs(context.run), values=self.mind.sees_inputs),
+            *inputs_text(await described_inputs(context.run), values=self.mind.sees_inputs),
             brief(state, change.touches, half, preview_function(context.run)),
             *surroundings_text(context.run, touched, 1, self.mind, added_operations(state, change)),
             *whole_results_text(read),
@@ -100,7 +101,8 @@ class Votes:
             *_terms(proposal),
             *tested,
         ]
-        matter = f"{prompt[0]}\n{proposal.summary}\n{diff_text(proposal.changeset, state.dag)}\n{proposal.reason}"
+        recorded_diff = diff_text(proposal.changeset, state.dag, describe=python_call)
+        matter = f"{prompt[0]}\n{proposal.summary}\n{recorded_diff}\n{proposal.reason}"
         if tested and context.test is not None:  # a recording has to tell the two votes apart
             matter += f"\n{context.test.headline}"
         question = ModelQuestion(

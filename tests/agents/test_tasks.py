@@ -9,7 +9,7 @@ from hexdag_lab.core.dag.tasks import MAX_TASK, task_name, task_of
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.testing.endpoint import ToolCall, in_turn
 from tests.agents.conftest import NEEDS_MODELS, held, load
-from tests.agents.task_plans import NOTHING, add, plan
+from tests.agents.task_plans import NOTHING, add, model_agent, plan
 from tests.runtime.kit import open_gate, until
 
 pytestmark = NEEDS_MODELS
@@ -31,10 +31,6 @@ def send(text: str) -> str:
 def pay(amount: int) -> str:
     """Pay."""
     return "paid"
-
-
-def model_agent(name, endpoint, **options):
-    return hx.LLMAgent(name, model="scripted", url=endpoint.url, **{"votes": False, **options})
 
 
 @pytest.fixture
@@ -62,6 +58,10 @@ def team(serve):
         ("3 heat pumps!", "task_3_heat_pumps"),
         ("Wärmepumpen prüfen", "wärmepumpen_prüfen"),
         ("価格を調べる", "価格を調べる"),
+        ("कीमतें खोजें", "कीमतें_खोजें"),
+        ("விலைகளைத் தேடு", "விலைகளைத்_தேடு"),
+        ("ค้นหาข้อมูลที่ดี", "ค้นหาข้อมูลที่ดี"),
+        ("1️⃣ Check ✔️ prices", "task_1_check_prices"),
         ("ﬁnd ½", "find_1_2"),
         ("???", "the_task"),
         ("word " * 500, "word_" * 9 + "wor"),

@@ -59,6 +59,7 @@ from .people_text import notes_and_noes_text
 from .prompts import (
     HOW_TO_PROMPT,
     how_to_text,
+    later_turns_text,
 )
 from .proposals_text import latest, open_changes_text, own_proposals_text
 
@@ -90,7 +91,7 @@ async def draft_change(mind: Mind, context: Context, occasion: Occasion, edits: 
     catalogued = _operations_for(mind, context, occasion)
     takers = task_operations(state, context.catalog)
     operations = (*catalogued, *takers)
-    inputs = described_inputs(context.run)
+    inputs = await described_inputs(context.run, loads_large=mind.plans or bool(takers))
     results, missing = results_read(context, mind)
     read = WholeInputs(results)
     stages = stages_read(mind, context.run)
@@ -99,9 +100,10 @@ async def draft_change(mind: Mind, context: Context, occasion: Occasion, edits: 
     prompt = [
         goal,
         *([_catalog_text(catalogued, context)] if catalogued or not takers else []),
-        *([takers_text(takers)] if takers else []),
+        *([takers_text(takers, state.seats)] if takers else []),
         how_to_text(mind, operations, edits and bool(state.nodes)) + (HOW_TO_PROMPT if prompts else ""),
-        *inputs_text(inputs, values=mind.sees_inputs),
+        *later_turns_text(mind, state),
+        *inputs_text(inputs, values=mind.sees_inputs, for_tasks=bool(takers)),
         brief(state, occasion.focus, mind.context_tokens, preview_function(context.run)),
         *(_long_params(state, mind) if mind.plans else ()),
         *surroundings_text(context.run, occasion.focus, None, mind),

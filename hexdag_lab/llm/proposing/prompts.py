@@ -7,9 +7,12 @@ from collections.abc import Sequence
 from hexdag_lab.agents.model_config import (
     Mind,
 )
-from hexdag_lab.agents.task_operations import HOW_TO_ADD_TASKS
+from hexdag_lab.agents.task_operations import EXAMPLE_PLAN, HOW_TO_ADD_TASKS
 from hexdag_lab.core.dag.catalog import Operation
+from hexdag_lab.core.dag.code.proposed_text.run_function import is_python_source
 from hexdag_lab.core.dag.tasks import is_task
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.turn import MAX_REPAIRS
 from hexdag_lab.llm.asking import RULES
 
 PROPOSE = f"""{RULES}
@@ -38,6 +41,10 @@ HOW_TO_REPLAN = """
 - To replace a failed node, add the new one, point the nodes below at it with set_input, and remove the failed one."""
 HOW_TO_OVERRIDE = """
 - You cannot change the run's inputs. To use another value or list, write it out in full as a literal value."""
+HOW_TO_CODE = """
+- In python_source, each parameter of run() is the name of a node, a new node or an input of the run, and gets that
+  value, as in def run(new1, sales). It must take all that you name in "after"."""
+HOW_TO_MEND = "\n  To mend such a node, use set_param with the param source and the whole new text."
 HOW_TO_PROMPT = """
 - {"do": "set_prompt", "prompt": "NAME", "text": "THE WHOLE NEW TEXT"} replaces one of the prompts that are listed
   below. It needs no operation, and is the way to change what a stage's model does."""
@@ -47,13 +54,32 @@ def how_to_text(mind: Mind, operations: Sequence[Operation], edits: bool) -> str
     """Explain the steps that the form has."""
     tasks = [operation for operation in operations if is_task(operation.spec)]
     has_only_tasks = bool(tasks) and len(tasks) == len(operations)
-    text = HOW_TO_ADD_TASKS if has_only_tasks else HOW_TO_ADD
-    if tasks and not has_only_tasks:
-        text = f"{HOW_TO_ADD_TASKS}\n{text}"
+    text = HOW_TO_ADD_TASKS if tasks else ""
+    if tasks and any(endpoint.url for endpoint in mind.endpoints):
+        text += EXAMPLE_PLAN
+    if not has_only_tasks:
+        text = f"{text}\n{HOW_TO_ADD}".lstrip()
     if edits:
         text += HOW_TO_EDIT
     if edits and mind.plans:
         text += HOW_TO_REPLAN
     if mind.plans and not has_only_tasks:
         text += HOW_TO_OVERRIDE
+    if any(is_python_source(operation.spec) for operation in operations):
+        text += HOW_TO_CODE
+        if edits and mind.plans:
+            text += HOW_TO_MEND
     return text
+
+
+def later_turns_text(mind: Mind, state: RunState) -> list[str]:
+    """The part of a planner's prompt that says when it is asked again, and so how far it has to plan now."""
+    if not mind.plans or state.queue is not None:
+        return []
+    occasions = [f"if a node fails for good (for at most {MAX_REPAIRS} repairs)"]
+    if state.discussion.done_when is not None:
+        occasions.append("if the goal's check is not met when all nodes have finished (a few times)")
+    if mind.watches:
+        watched = ", ".join(mind.watches)
+        occasions.append(f"after each result of {watched}, which you then read; so leave out what depends on those")
+    return [f"You will be asked again {'; and '.join(occasions)}."]
