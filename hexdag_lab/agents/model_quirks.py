@@ -19,6 +19,7 @@ from pydantic_ai.settings import ModelSettings
 
 from hexdag_lab.model_calls.question import REJECTED, other_limit_field
 
+from .compact_schema import compact
 from .model_config import Endpoint
 from .model_errors import refuses_tools, status_of, words_of
 from .portable_names import portable_names, portable_parameters, renamed_calls, renamed_messages
@@ -127,14 +128,15 @@ def _with_answer_as_text(parameters: ModelRequestParameters, model: Model) -> Mo
     )
 
 
-def with_portable_form(parameters: ModelRequestParameters) -> ModelRequestParameters:
+def with_portable_form(parameters: ModelRequestParameters, endpoint: Endpoint) -> ModelRequestParameters:
     """Return a request whose form each provider takes, also behind a gateway."""
+    sent = compact if endpoint.url is None else portable
     tools = [
-        replace(tool, parameters_json_schema=portable(tool.parameters_json_schema)) for tool in parameters.output_tools
+        replace(tool, parameters_json_schema=sent(tool.parameters_json_schema)) for tool in parameters.output_tools
     ]
     form = parameters.output_object
     if form is not None:
-        form = replace(form, json_schema=portable(form.json_schema))
+        form = replace(form, json_schema=sent(form.json_schema))
     return replace(parameters, output_tools=tools, output_object=form)
 
 

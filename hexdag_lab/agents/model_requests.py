@@ -538,7 +538,7 @@ class LimitedModel(WrapperModel):
         if self._cached:
             settings.setdefault("cache", True)
         if attempt.question.purpose == "propose":
-            parameters = with_portable_form(parameters)
+            parameters = with_portable_form(parameters, self._endpoint)
         quirks = self._quirks._replace(refuses_tools=False) if self._needs_tools(parameters) else self._quirks
         with attempt.listening():
             response = await quirks.request(self.wrapped, messages, settings, parameters)
