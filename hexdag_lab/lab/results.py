@@ -39,6 +39,7 @@ from hexdag_lab.runtime.publish import results_shown
 from hexdag_lab.runtime.publish.run_view import RunView
 
 from . import tracebacks
+from .agents.unread_inputs import unread_input_warnings
 from .connection.connection import Connection
 from .kernel import run_variable
 from .lazy_results import LazyResults, Unread
@@ -149,6 +150,7 @@ def results_or_raise(connection: Connection, view: RunView) -> dict[str, Any]:
     _warn_of_loose_ends(view)
     _warn_once(connection, view, lost_note_warnings(view.state))
     _warn_once(connection, view, action_warnings(view.state))
+    _warn_once(connection, view, unread_input_warnings(view))
     # A run whose nodes all have results may still be active, because a proposal waits for its vote.
     has_succeeded = view.status is RunStatus.SUCCEEDED or has_all_results(view.state)
     if not has_succeeded:
