@@ -47,6 +47,7 @@ class AgentTurn(NamedTuple):
         proposed: The id of the proposal with which it has answered.
         why: Why there is no answer.
         ended_at: When it ended, in unix seconds.
+        briefs_tasks: Whether an `LLMAgent` is told `text` in the tasks that this turn's change starts.
     """
 
     id: int
@@ -63,6 +64,7 @@ class AgentTurn(NamedTuple):
     proposed: str = ""
     why: str = ""
     ended_at: float = 0.0
+    briefs_tasks: bool = False
 
     @property
     def is_open(self) -> bool:

@@ -43,6 +43,14 @@ class Input(NamedTuple):
         return self.kept is None or (self.kept.where == "pool" and self.param is not None)
 
 
+class Briefing(NamedTuple):
+    """Why a task runs, beyond the run's goal."""
+
+    question: str = ""  #: the person's message that it follows up
+    unmet: str = ""  #: why the goal's check has said no
+    draft: ValueRef | None = None  #: the task's own result at that check
+
+
 @wide
 class Task(NamedTuple):
     """One attempt. `fence` rises with each submission of the node, and only the result of the latest one counts.
@@ -126,6 +134,9 @@ class Task(NamedTuple):
     # -- A node that is no map: what follows if it fails
     retries_left: int = 0
     retry_on: tuple[str, ...] | None = None
+
+    # -- A task in words
+    briefing: Briefing | None = None
 
     @property
     def id(self) -> AttemptId:

@@ -22,8 +22,9 @@ from hexdag_lab.worker.context import context as node_context
 from hexdag_lab.worker.reporter.agent_link import AgentLink
 from hexdag_lab.worker.surroundings.notices import warn_user
 
+from .briefing_text import briefing_text
 from .note_reader import NoteReader, notes_text
-from .own_tools import conditional_tools, has_unasked_action
+from .own_tools import conditional_tools, has_unasked_action, names_of_tools
 
 _log = logging.getLogger(__name__)
 RUN = f"""{RULES}
@@ -60,9 +61,10 @@ class Runs:
             warn_user(gap)
         goal = goal_text(self.mind, "" if ctx is None else ctx.task.goal)
         head = f"{goal}\n\nThe step: {task}\n\n"
+        prompt = head + briefing_text(None if ctx is None else ctx.task.briefing) + given.text
         spending = (None if ctx is None else ctx.task.spending) or Spending()
         question = ModelQuestion(
-            "run", "" if ctx is None else ctx.node, RUN, head + given.text, _returns(ctx),
+            "run", "" if ctx is None else ctx.node, RUN, prompt, _returns(ctx),
             spending=lambda: spending, called=_ignore if ctx is None else ctx.called, matter=head + given.recording_key,
             link=None if ctx is None else AgentLink.in_node(ctx.task.proposer), pictures=given.pictures,
         )  # fmt: skip
@@ -108,6 +110,10 @@ class Works(Runs):
     @property
     def conditional_tools(self) -> tuple[str, ...]:
         return conditional_tools(self.tools)
+
+    @property
+    def tool_names(self) -> tuple[str, ...]:
+        return names_of_tools(self.tools)
 
     async def _answer(
         self, question: ModelQuestion, given: WholeInputs, warn: Callable[[str], None], reader: NoteReader

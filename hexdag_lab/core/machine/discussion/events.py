@@ -17,6 +17,7 @@ class TurnBegan(Event):
         failed: The node to repair.
         replaces: The agent's proposal that a change would replace.
         by: The person who has signed `text`.
+        briefs_tasks: Whether the tasks that its change starts are told `text`. Those of earlier releases were not.
     """
 
     agent: str
@@ -27,6 +28,7 @@ class TurnBegan(Event):
     text: str = ""
     via: str = ""
     proof: Proof | None = None
+    briefs_tasks: bool = False
 
 
 @record

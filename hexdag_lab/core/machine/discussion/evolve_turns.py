@@ -17,6 +17,7 @@ def _began(state: RunState, e: TurnBegan) -> RunState:
         state = state._replace(counters=state.counters.updated({e.by: e.proof.counter}))
     requests = case_review.requests_for(state, state.proposals[e.replaces]) if e.replaces else ()
     turn = AgentTurn(e.seq, e.agent, e.occasion, e.at, e.failed, e.replaces, requests, e.by, e.text)
+    turn = turn._replace(briefs_tasks=e.briefs_tasks)
     discussion = state.discussion._replace(turns=(*state.discussion.turns, turn))
     if state.resting:
         discussion = discussion._replace(woken_at=state.version)

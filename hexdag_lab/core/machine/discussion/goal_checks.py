@@ -120,7 +120,7 @@ def _ask_to_meet_goal(step: Step) -> bool:
     planners = sorted(seat.id for seat in step.state.seats.values() if seat.plans and seat.replies is not None)
     names = [name for name in planners if counts[name] < MAX_REPAIRS]
     for name in names:
-        step.emit(ev.TurnBegan, agent=name, occasion="unmet", text=check.reason)
+        step.emit(ev.TurnBegan, agent=name, occasion="unmet", text=check.reason, briefs_tasks=True)
     return bool(names)
 
 

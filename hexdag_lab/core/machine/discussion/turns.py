@@ -68,7 +68,7 @@ def tell(step: Step, m: ms.TellAgent) -> None:
         return step.reply(refused)
     replaces = _unfinished_proposal(step.state, m.agent)
     said = {"by": m.by, "text": m.text, "via": m.via, "proof": m.proof}
-    step.emit(ev.TurnBegan, agent=m.agent, occasion="message", replaces=replaces, **said)
+    step.emit(ev.TurnBegan, agent=m.agent, occasion="message", replaces=replaces, briefs_tasks=True, **said)
     return step.reply(step.state.seq)
 
 

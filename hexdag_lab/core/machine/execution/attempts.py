@@ -25,6 +25,7 @@ from hexdag_lab.core.machine import effects as ef
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.budget.limits import Purse, purse
+from hexdag_lab.core.machine.discussion import briefings
 from hexdag_lab.core.machine.discussion.goal_checks import follow_goal, needs_call
 from hexdag_lab.core.machine.notes.looks import has_missed_note, start_again
 from hexdag_lab.core.machine.questions.questions import answered, ask, resume
@@ -351,6 +352,7 @@ def task_of(state: RunState, name: str) -> Task:
         runs=_runner(state, spec.agent),  # the agent's function, which runs instead of the node's
         spending=state.spending(spec.agent) if spec.agent else None,
         goal=state.discussion.goal if spec.agent else "",
+        briefing=briefings.briefing_for(state, name) if spec.agent and state.discussion.turns else None,
     )
 
 

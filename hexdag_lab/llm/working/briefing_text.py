@@ -1,0 +1,27 @@
+"""What a task's model reads about the follow-up or the unmet goal for which the task runs."""
+
+from __future__ import annotations
+
+from hexdag_lab.agents.prompt_context import framed_whole, without_tags
+from hexdag_lab.agents.whole_values import whole_text
+from hexdag_lab.core.base.secrets import masked_text
+from hexdag_lab.core.runs.attempt import Briefing
+from hexdag_lab.serialization.values import decode
+
+
+def briefing_text(briefing: Briefing | None) -> str:
+    """Return the paragraphs that follow the step; empty without a briefing.
+
+    They are no part of a recording's key, since earlier releases have recorded these tasks without them."""
+    if briefing is None:
+        return ""
+    paragraphs = []
+    if briefing.question:
+        paragraphs.append(f"A person has since added this, and the step serves it: {without_tags(briefing.question)}")
+    if briefing.unmet:
+        reason = framed_whole(masked_text(briefing.unmet), "the check")
+        paragraphs.append(f"The results so far have not met the goal: {reason}")
+    if (draft := briefing.draft) is not None and draft.inline is not None:
+        text = whole_text(decode(draft, draft.inline)).text
+        paragraphs.append(f"Your earlier result of this step, which your answer replaces: {framed_whole(text, 'you')}")
+    return "".join(f"{paragraph}\n\n" for paragraph in paragraphs)
