@@ -9,7 +9,9 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.agent_tools.toolbox import Toolbox
 from hexdag_lab.agents import run_inputs
+from hexdag_lab.core.machine.explain.diffs import proposal_diff
 from hexdag_lab.serialization.values import encode
+from hexdag_lab.views.model.node_panel import node_panel
 from hexdag_lab.views.session.own_changes import addition
 from tests.agents.conftest import NEEDS_MODELS, load
 from tests.agents.task_plans import add, add_planner, model_agent, plan
@@ -110,6 +112,15 @@ def test_a_functions_plan_and_the_form_on_screen_name_an_input(lab):
     assert run.wait(PATIENCE)["count"]["sales"] == [1, 2]
     change = addition(run, "dana", {"agent": "analyst", "params": {"task": "More."}, "after": ["sales"]})
     assert change.new_specs["more"].inputs == {"sales": "sales"}
+
+
+def test_the_card_and_the_panel_of_a_task_name_its_input(solo):
+    run = solo.start(hx.Dag.of(count("sales")), {"sales": [1, 2]})
+    run.wait(PATIENCE)
+    proposal = run.propose(run.dag.add_node(hx.task("analyst", "More.").after("sales")))
+    (step,) = proposal_diff(run.state, run.state.proposals[proposal.id], in_words=True).steps
+    assert step.text == "more: A task for analyst: More. · from sales"
+    assert node_panel(run.view, "count", {}, [])["params"]["sales"] == "the run's input, 5 bytes"
 
 
 def test_an_assistant_gives_a_task_an_input_but_no_secret(solo):

@@ -63,8 +63,9 @@ def graph_update(
     `renewed` has new code for nodes that no cell defines. `agreed` is that of earlier updates: if such a node is
     still in the graph, a difference is an edit of its cell."""
     head, cells = state.dag, {spec.name: spec for spec in all_current(defined)}
-    only_inputs = inputs.keys() - cells.keys() - head.nodes.keys() if inputs else set()
-    cells = {name: with_run_inputs(spec, lambda up: up not in only_inputs) for name, spec in cells.items()}
+    # A task whose input is missing waits for it, like any node, and is not paid for an answer without the data.
+    names = {name for spec in cells.values() for name in (spec.name, *spec.outputs)}
+    cells = {name: with_run_inputs(spec, lambda up: up in names or up in head) for name, spec in cells.items()}
     new = {name: spec.after(sorted(head.dependencies(name))) for name, spec in renewed.items()}
     rewritten: list[str] = []
     same: dict[str, NodeSpec] = {}
