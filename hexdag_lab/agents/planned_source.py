@@ -38,19 +38,21 @@ def connect_source(
     reserved = {param.name for param in spec.code.params}
     parameters = [param for param in _parameters_in(spec.params[SOURCE]) if param.name not in reserved]
     sources = {param.name: spec.inputs[param.name] for param in parameters if param.name in spec.inputs}
-    upstreams = list(dict.fromkeys(after))
+    upstreams = list(after)
     unfilled = []
     for parameter in parameters:
         name = labels.get(parameter.name, parameter.name)
-        if parameter.name in sources or (parameter.name in upstreams and name in nodes):  # the edge fills it
+        if parameter.name in sources or (parameter.has_default and name not in upstreams):
             continue
-        exists = name != spec.name and (name in nodes or name in inputs)
-        if name in upstreams or (exists and not parameter.has_default):
+        is_node = name in nodes and name != spec.name
+        if is_node and name == parameter.name:  # an edge is enough, and a file can say it
+            upstreams.append(name)
+        elif is_node or name in inputs:
             sources[parameter.name] = name
-        elif not parameter.has_default:
+        else:
             unfilled.append(parameter.name)
     named = {*sources.values(), *(param.name for param in parameters)}
-    unused = [name for name in upstreams if name not in named]
+    unused = [name for name in dict.fromkeys(upstreams) if name not in named]
     if len(unfilled) == len(unused) == 1:  # as for any function: see `wiring`
         sources[unfilled[0]] = unused[0]
     else:

@@ -1,5 +1,7 @@
 """A planner's `python_source` is connected and checked before the vote, and can be mended in place."""
 
+import runpy
+
 import pytest
 
 import hexdag_lab as hx
@@ -101,3 +103,13 @@ def test_a_planner_points_a_parameter_of_its_code_at_another_node(lab, serve):
     run = lab.start(goal="Add")
     assert approve_all(run) == 2
     assert run.wait(PATIENCE)["python_source_2"] == 3
+
+
+def test_code_that_takes_a_node_and_an_input_by_their_names_can_be_pulled(lab, serve, tmp_path):
+    path = tmp_path / "graph.py"
+    path.write_text("import hexdag_lab as hx\n\n\ndef load():\n    return 1\n\n\ndag = hx.Dag.of(load)\n")
+    add_planner(lab, serve, plan(code("new1", "def run(load, given):\n    return load + given")))
+    run = lab.start(runpy.run_path(str(path))["dag"], {"given": 2}, goal="Add")
+    approve_all(run)
+    run.pull(path)
+    assert lab.start(runpy.run_path(str(path))["dag"], {"given": 5}).wait(PATIENCE)["python_source_1"] == 6

@@ -229,8 +229,9 @@ def _settings(spec: NodeSpec, source: NodeSource | None, dag: Dag) -> dict[Setti
     _, options["outputs"] = _edges(spec.name, dag)
     if is_task(spec) and spec.version == VERSION:  # `hx.task` sets it
         del options["version"]
-    if run_inputs_of(spec):  # `_deps` has them
-        options["inputs"] = {param: name for param, name in spec.inputs.items() if param not in spec.further_inputs}
+    # In a file, a task names the run's inputs in its `deps`, and a function by its parameters.
+    implied = [param for param in spec.further_inputs if is_task(spec) or spec.inputs[param] == param]
+    options["inputs"] = {param: name for param, name in spec.inputs.items() if param not in implied}
     found |= {Setting(name, False): value for name in options if (value := option_value(name, options[name]))}
     written = dict(source.options) if source else {}
     for name in (*CALLBACKS, *MODELS):
