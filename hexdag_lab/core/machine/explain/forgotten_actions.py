@@ -37,7 +37,7 @@ def action_warnings(state: RunState) -> list[str]:
     for node, restarts in sorted(state.steps.note_restarts.items()):
         for version in restarts.repeats:
             problem = f"the note of v{version} has made {node} run again, so its effects may have happened twice"
-            texts.append(f"{problem}; mark each effect with @hx.tool, so that it is replayed")
+            texts.append(f"{problem}; to avoid that, mark each effect with @hx.tool, and leave out effects=True")
     return list(map(safe_line, texts))
 
 
