@@ -179,3 +179,19 @@ def test_a_card_that_was_open_shows_the_no_and_a_persons_yes_on_it_counts(lab, b
     assert no_since_request(run.state, run.state.proposals[calls["beside"].id]) == "dana said no: fraud (in first)"
     calls["beside"].vote(ME, "approve")
     assert run.wait(PATIENCE) == {"first": True, "beside": False}
+
+
+def test_a_call_keeps_its_no_if_the_note_comes_before_its_node_has_got_that(restartable, book):
+    @hx.node
+    def work(book):
+        return [notes(), is_rejected(refund(book, 99))]
+
+    run = start(restartable.lab, work, book=book)
+    call = request(restartable.lab)
+    run.pause()
+    run = restartable.restart(run)
+    run.proposal(call.id).vote(ME, "reject")
+    run.steer("work", "Be formal")
+    run.resume()
+    assert run.wait_for_inbox(PATIENCE) == []
+    assert result(run) == [["Be formal"], True]

@@ -18,6 +18,12 @@ def noes_of_people(vote: Proposal) -> list[Ballot]:
     return [ballot for ballot in objections_to(vote) if ballot in vote.ballots_of_people]
 
 
+def is_rejected(state: RunState, entry: StepEntry) -> bool:
+    """Whether voters have said no to a step's call, even if its caller has not got that yet."""
+    vote = state.proposals.get(entry.request)
+    return vote is not None and vote.state is ProposalState.REJECTED
+
+
 def rejections_elsewhere(state: RunState, node: str, intent: StepIntent) -> list[StepEntry]:
     """Return the steps of other nodes in which a person has rejected an equal call, the latest first.
 

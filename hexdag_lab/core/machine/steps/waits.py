@@ -21,6 +21,7 @@ from hexdag_lab.core.runs.worker import WorkerState
 from . import announced as announced_steps
 from .evolve_steps import has_ended
 from .kept_answers import keeps_answer
+from .noes import is_rejected
 from .passes import has_caller, restart_ahead
 from .record import StepEntry
 from .replay_rules import RULES, UNCHANGED
@@ -105,6 +106,8 @@ def _restart_noted(step: Step) -> None:
             _skip_waiting_calls(step, node)
         elif node not in steps.running.values():  # that action would be left half done
             start_again(step, node, "it was waiting for a person")
+            # A no stays, in case the node only replays that call.
+            waiting = [entry for entry in waiting if not is_rejected(step.state, entry)]
             is_of_agent = all(entry.intent.looks and entry.request in step.state.proposals for entry in waiting)
             announced_steps.drop(step, node, waiting, f"{node} starts again to read a note", is_skipped=is_of_agent)
 
