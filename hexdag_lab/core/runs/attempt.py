@@ -44,6 +44,14 @@ class Input(NamedTuple):
         return self.kept is None or (self.kept.where == "pool" and self.param is not None)
 
 
+class Briefing(NamedTuple):
+    """Why a task runs, beyond the run's goal."""
+
+    question: str = ""  #: the person's message that it follows up
+    unmet: str = ""  #: why the goal's check has said no
+    draft: ValueRef | None = None  #: the task's own result at that check
+
+
 @wide
 class Task(NamedTuple):
     """One attempt. `fence` rises with each submission of the node, and only the result of the latest one counts.
@@ -131,6 +139,9 @@ class Task(NamedTuple):
     # -- A node: answers with code
     computation: Computation | None = None  # if its agent computes, or it has an answer
     answers_above: tuple[AnswerAbove, ...] = ()  # if an agent runs it
+
+    # -- A task in words
+    briefing: Briefing | None = None
 
     @property
     def id(self) -> AttemptId:

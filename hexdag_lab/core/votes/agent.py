@@ -103,6 +103,7 @@ class Seat:
     acts_unasked  it has a tool that can act without a vote, so an agent's task for it needs a person
     conditional_tools  its actions whose `approve=` is a function. The card of a task for it names them
     runs_by       identifies its `run` function with its tools and settings, in any process
+    tools         the names of its tools, if it is a language model that takes tasks; None if they are not known
     """
 
     id: str
@@ -140,6 +141,7 @@ class Seat:
     runs_by: str = field(default="", repr=False, kw_only=True)
     computes: bool = field(default=False, repr=False, kw_only=True)  #: it answers with code, as with `python=True`
     sandbox: Sandbox | None = field(default=None, repr=False, kw_only=True)  #: for that code; None: it is turned off
+    tools: tuple[str, ...] | None = field(default=None, repr=False, kw_only=True)
 
     @property
     def is_built_in(self) -> bool:

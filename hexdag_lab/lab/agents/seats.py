@@ -75,7 +75,14 @@ def seat_of(agent: Agent, shipping: Shipping, keys: Keys, desk: str = "") -> Sea
         does=encodable(masked_text(agent.does)), acts_unasked=getattr(agent.run, "acts_unasked", False) is True,
         runs_by=_runs_by(agent.run), computes=getattr(agent.run, "computes", False) is True,
         sandbox=agent.run.sandbox if getattr(agent.run, "computes", False) is True else None,
+        tools=_tool_names(agent),
     )  # fmt: skip
+
+
+def _tool_names(agent: Agent) -> tuple[str, ...] | None:
+    """Only the `run` function of an `LLMAgent` says which tools it has."""
+    names = getattr(agent.run, "tool_names", None)
+    return names if agent.does and isinstance(names, tuple) else None
 
 
 def _goal_of(agent: Agent) -> str:

@@ -18,6 +18,7 @@ from hexdag_lab.core.dag.code_change import same_node
 from hexdag_lab.core.dag.dag import Dag, unbound_params
 from hexdag_lab.core.dag.node import NodeSpec, all_current, part_of
 from hexdag_lab.core.dag.structure.entry import Entry
+from hexdag_lab.core.dag.tasks import with_run_inputs
 from hexdag_lab.core.dag.wiring import MANY, Wire, wire
 from hexdag_lab.core.machine.history import Divergence, divergence_of, rebased, wired_by_cells, wired_by_vote
 from hexdag_lab.core.machine.state import RunState
@@ -62,6 +63,9 @@ def graph_update(
     `renewed` has new code for nodes that no cell defines. `agreed` is that of earlier updates: if such a node is
     still in the graph, a difference is an edit of its cell."""
     head, cells = state.dag, {spec.name: spec for spec in all_current(defined)}
+    # A task whose input is missing waits for it, like any node, and is not paid for an answer without the data.
+    names = {name for spec in cells.values() for name in (spec.name, *spec.outputs)}
+    cells = {name: with_run_inputs(spec, lambda up: up in names or up in head) for name, spec in cells.items()}
     new = {name: spec.after(sorted(head.dependencies(name))) for name, spec in renewed.items()}
     rewritten: list[str] = []
     same: dict[str, NodeSpec] = {}
