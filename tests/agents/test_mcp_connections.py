@@ -1,5 +1,6 @@
 """Attempts share the connection to an MCP server. It lasts while one of them uses it, and leaves no process behind."""
 
+import asyncio
 import os
 import re
 import sys
@@ -103,6 +104,12 @@ def test_a_task_gets_its_answer_after_the_one_that_has_opened_the_connection_has
 def test_so_does_a_task_whose_server_is_in_the_same_process(lab, serve, shops, counter):
     run = started(lab, researcher(serve(counter.model), [shops.shop_in_process]), two_tasks(counter))
     assert end_the_opener_first(run, counter) == os.getpid()
+
+
+def test_so_do_tasks_on_event_loops_of_their_own(lab, serve, shops, counter, monkeypatch):
+    monkeypatch.setattr(asyncio, "_nest_patched", True, raising=False)
+    run = started(lab, researcher(serve(counter.model), [shops.shop]), two_tasks(counter))
+    assert not alive(end_the_opener_first(run, counter))
 
 
 def test_so_does_the_users_own_code(lab, shops, counter):

@@ -118,7 +118,9 @@ class Works(Runs):
     async def _answer(
         self, question: ModelQuestion, given: WholeInputs, warn: Callable[[str], None], reader: NoteReader
     ) -> Any:
-        from .tool_loop import work  # takes seconds to import, and may not be installed
+        # These take seconds to import, and pydantic-ai may not be installed.
+        from .shared_toolsets import usable_here
+        from .tool_loop import work
 
         def called(call: Call) -> None:
             is_step = question.link is not None and (call.requests > 0 or call.outcome is not CallOutcome.OVER_LIMIT)
@@ -127,13 +129,9 @@ class Works(Runs):
 
         instructions = f"{RUN}\nYou are {self.agent}. What you do: {self.does}" if self.does else RUN
         own = replace(question, instructions=instructions, called=called, link=None)
-        return await ask_about(
-            self.mind,
-            own,
-            given,
-            warn,
-            partial(work, name=self.agent, tools=self.tools, calls=self.calls, reader=reader),
-        )
+        async with usable_here(self.tools) as tools:
+            converse = partial(work, name=self.agent, tools=tools, calls=self.calls, reader=reader)
+            return await ask_about(self.mind, own, given, warn, converse)
 
 
 def _ignore(call: Any) -> None:

@@ -25,13 +25,13 @@ import sys
 import threading
 import time
 from collections import deque
-from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable, Iterator
+from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from contextvars import Context, ContextVar, copy_context
 from functools import partial, wraps
 from queue import Empty, SimpleQueue
-from typing import Any, NamedTuple, Protocol
+from typing import Any, NamedTuple, Protocol, Self, TypeVar
 from weakref import WeakKeyDictionary, WeakSet
 
 from hexdag_lab.model_calls.recorder import detached
@@ -50,9 +50,11 @@ OVERTAKE_AFTER = 1.5  #: seconds of blocking; SQLite waits five for a lock
 OVERTAKE_NEXT_AFTER = 0.25  #: the same, while an overtaken step is still blocked
 _LOOP_HAS_CURRENT_TASK = sys.version_info < (3, 14)  #: since then, each thread has its own
 
+T = TypeVar("T")
 TaskStep = tuple[asyncio.Task[Any], Callable[[], object]]
 _log = logging.getLogger(__name__)
 _current: ContextVar[LoopCall | None] = ContextVar("hexdag_lab_loop_call", default=None)
+_guest: ContextVar[LoopGuest | None] = ContextVar("hexdag_lab_loop_guest", default=None)
 
 
 class Caller(Protocol):
@@ -110,7 +112,8 @@ class _Loop(asyncio.SelectorEventLoop):
         self.overtaken: dict[int | None, _Carrier] = {}  #: by the id of their thread
         self.calls: set[LoopCall] = set()  #: those that have begun, and not ended
         self.seeded_by: LoopCall | None = None  #: whose states the global random generators have
-        self.connections = McpConnections(lambda: [call for call in list(self.calls) if not call.is_ending])
+        self.guests: set[LoopGuest] = set()
+        self.connections = McpConnections(self._users)
         self._hash = id(self)  # an HTTP request asks for it 70 times
         super().__init__()
         self.set_debug(False)  # it would refuse the calls from the attempts' threads
@@ -120,6 +123,9 @@ class _Loop(asyncio.SelectorEventLoop):
         self._is_ending = False
         with detached():
             threading.Thread(target=self._run, name="hexdag-loop", daemon=True).start()
+
+    def _users(self) -> list[LoopCall | LoopGuest]:
+        return [*self.guests.copy(), *(call for call in self.calls.copy() if not call.is_ending)]
 
     def end(self) -> None:
         """Close a private loop soon; from any thread."""
@@ -185,14 +191,14 @@ class _Loop(asyncio.SelectorEventLoop):
         return timer
 
     def create_task(self, coro: Any, **options: Any) -> asyncio.Task[Any]:  # type: ignore[override]  # as below
-        call, connection = _current.get(), self.connections.of_session(coro)
-        if call is None or connection is None:
+        user, connection = _current.get() or _guest.get(), self.connections.of_session(coro)
+        if user is None or connection is None:
             return super().create_task(coro, **options)
         context = options["context"] = options.get("context") or copy_context()
         context.run(current_connection.set, connection)
         session = super().create_task(coro, **options)
         connection.sessions.add(session)
-        connection.openers.add(call)
+        connection.openers.add(user)
         return session
 
     def call_soon(  # type: ignore[override]  # the same arguments, without their variadic type
@@ -201,10 +207,13 @@ class _Loop(asyncio.SelectorEventLoop):
         self.wait_for_turn()
         # Each step of a task is scheduled here, as a method of the task and with its context.
         task = getattr(callback, "__self__", None)
-        if context is None or not isinstance(task, asyncio.Task) or (call := context.get(_current)) is None:
+        if context is None or not isinstance(task, asyncio.Task):
             return super().call_soon(callback, *args, context=context)
-        owner = context.get(current_connection) or call
-        owner.tasks.add(task)
+        call = context.get(_current)
+        if (owner := context.get(current_connection) or call) is not None:
+            owner.tasks.add(task)
+        if call is None:
+            return super().call_soon(callback, *args, context=context)
         step = task, partial(context.run, callback, *args)
         # A handover costs more than a short step, so steps of one call that follow each other share one.
         last = self._last
@@ -265,6 +274,32 @@ def _shared_loop() -> _Loop:
             _loops[os.getpid()] = _Loop()
             asyncio.all_tasks = _all_tasks
         return _loops[os.getpid()]
+
+
+def is_on_shared_loop() -> bool:
+    return asyncio.get_running_loop() is _loops.get(os.getpid())
+
+
+class LoopGuest:
+    """An attempt on another loop, which uses the MCP connections of the shared loop while it is entered."""
+
+    def __init__(self) -> None:
+        self._loop = _shared_loop()
+
+    async def __aenter__(self) -> Self:
+        self._loop.guests.add(self)
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        self._loop.guests.discard(self)
+        await asyncio.shield(self.run(self._loop.connections.close_unused()))
+
+    async def run(self, coroutine: Coroutine[Any, Any, T]) -> T:
+        """Await a coroutine on the shared loop. It runs on the thread of that loop, and must not block."""
+        context = copy_context()
+        context.run(_current.set, None)
+        context.run(_guest.set, self)
+        return await asyncio.wrap_future(context.run(asyncio.run_coroutine_threadsafe, coroutine, self._loop))
 
 
 class LoopCall:
