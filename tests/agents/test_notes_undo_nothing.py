@@ -122,6 +122,26 @@ def test_a_note_reaches_a_retry_that_has_not_come_as_far_as_the_attempt_before(l
     assert (told(endpoint), NOTED in endpoint.asked[-1].prompt, len(endpoint.asked)) == (["PAY", "note"], True, 3)
 
 
+def test_a_note_withdraws_the_new_request_for_a_call_that_had_raised(lab, serve, desk):
+    desk.break_("mail")
+    endpoint = serve(in_turn([PAY, MAIL], "Stopped."))
+    run = refund(lab, endpoint, desk.tools(), retries=1, backoff=0)
+    requests(run)["mail"].vote("dana", "approve")
+    assert list(requests(run)) == ["mail"]
+    run.steer("refund", "Stop")
+    assert (run.wait(120)["refund"], told(endpoint), desk.begun) == ("Stopped.", ["PAY", "note"], ["pay", "mail"])
+
+
+def test_the_skipped_call_stays_skipped_through_many_notes(lab, serve, desk):
+    endpoint = serve(in_turn([PAY, MAIL, LOG], LOG, "Stopped."))
+    run = refund(lab, endpoint, desk.tools())
+    requests(run)
+    for count in range(7):  # from the fourth restart on, replays are not journaled
+        run.steer("refund", f"Note {count}")
+        run.wait(120)
+    assert (told(endpoint), desk.begun, len(endpoint.asked)) == (["PAY", "note", "note", "LOG"], ["pay", "log"], 9)
+
+
 def test_a_task_that_fails_in_each_replay_of_its_answer_still_reads_its_note(lab, serve, desk):
     @hx.tool(approve=True)
     def publish(text: str) -> str:
@@ -172,9 +192,9 @@ def test_the_question_whether_it_was_done_stays_open_and_the_note_follows_it(ser
     with open_lab(workers=1) as lab:
         lab.add_agent(clerk(endpoint, desk.tools()))
         run = lab.start(hx.Dag.of(hx.task("clerk", "Refund Ann.", title="Refund")))
-        (question,) = until(lambda: run.state.open_questions(), seconds=200)
+        (question,) = until(lambda: list(run.state.open_questions()), seconds=200)
         run.steer("refund", "Stop")
         assert ([each.id for each in run.wait_for_inbox(120)], len(endpoint.asked)) == ([question.id], 1)
-        run.question(question.id).answer({"it was done": "PAY"})
+        run.question(question.id).answer("dana", {"it was done": "PAY"})
         assert run.wait(120)["refund"] == "Stopped."
     assert (told(endpoint), desk.begun, NOTED in endpoint.asked[-1].prompt) == (["PAY", *expected], ["pay"], True)

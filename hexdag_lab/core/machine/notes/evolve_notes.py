@@ -68,7 +68,7 @@ def _node_checkpointed(before: RunState, state: RunState, e: ev.NodeCheckpointed
 
 def _call_skipped(before: RunState, state: RunState, e: ev.CallSkipped) -> RunState:
     """The next look has to get the note, even if an attempt with other answers of the model has come further."""
-    if e.cause != "note":
+    if e.cause != "note" or not state.nodes[e.node].submitted:  # or the pool only computes a lost result again
         return state
     notes = state.nodes[e.node].notes
     looks = notes.own

@@ -79,6 +79,7 @@ class CallSkipped(Event):
 
     node: str
     version: int
+    step: str
     place: StepPlace
     tool: str
     key: str

@@ -273,11 +273,11 @@ def _steps_dropped(state: RunState, e: ev.StepsDropped) -> RunState:
 
 def _call_skipped(state: RunState, e: ev.CallSkipped) -> RunState:
     steps = note_marked(state.steps, e.node, e.tool)  # or a tool that has taken no step would pass for unmarked
+    scope = steps.scope(e.node, e.place.scope)
+    scope = scope._replace(progress=scope.progress._replace(skipped=scope.progress.skipped.updated({e.step: e.cause})))
     if e.cause == "failure":
-        scope = steps.scope(e.node, e.place.scope)
-        skipped = scope.skipped.updated({scope.name_of_call(e.key): scope.stamp})
-        steps = steps.with_scope(e.node, e.place.scope, scope._replace(skipped=skipped))
-    return state._replace(steps=steps)
+        scope = scope._replace(unrun=scope.unrun.updated({scope.name_of_call(e.key): scope.stamp}))
+    return state._replace(steps=steps.with_scope(e.node, e.place.scope, scope))
 
 
 def _actions_released(state: RunState, e: ev.ActionsReleased) -> RunState:

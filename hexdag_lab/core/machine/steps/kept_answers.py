@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from hexdag_lab.core.machine.state import RunState
 
 from .record import ScopeRecord, StepEntry
@@ -30,13 +32,15 @@ def has_begun(state: RunState, scope: ScopeRecord) -> bool:
     answer = scope.progress.asked_by
     if not answer:
         return False
-    for id_ in scope.tools.values():
-        entry = state.steps.entries.get(id_)
-        while entry is not None:
-            if entry.asked_by == answer and _must_be_told(entry):
-                return True
-            entry = state.steps.entries.get(entry.previous)
-    return False
+    calls = (call for id_ in scope.tools.values() for call in tries_of(state, state.steps.entries.get(id_)))
+    return any(call.asked_by == answer and _must_be_told(call) for call in calls)
+
+
+def tries_of(state: RunState, latest: StepEntry | None) -> Iterator[StepEntry]:
+    """Yield a call, and then those that had its key before, in any pass."""
+    while latest is not None:
+        yield latest
+        latest = state.steps.entries.get(latest.previous)
 
 
 def _must_be_told(call: StepEntry) -> bool:

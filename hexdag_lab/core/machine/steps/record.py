@@ -14,7 +14,7 @@ from hexdag_lab.core.base.persistent.packed import PackedMap
 from hexdag_lab.core.base.speedups import wide
 from hexdag_lab.core.runs.action_diff import is_same_but_for_prose
 from hexdag_lab.core.runs.model_calls import CallReceipt
-from hexdag_lab.core.runs.steps import Arrival, StepIntent, StepOutcome, StepPlace
+from hexdag_lab.core.runs.steps import Arrival, SkipCause, StepIntent, StepOutcome, StepPlace
 
 from .replay_rules import RestartCounts
 
@@ -174,6 +174,7 @@ class PassProgress(NamedTuple):
         asked_tools: Those that the latest answer of a model has asked for.
         failed: The ids of its actions that have raised, and that it has not tried again.
         reworded: By the key of an action, the key of the call in other words that has got its result.
+        skipped: Why calls of an `LLMAgent` did not begin, by the ids of their intents.
     """
 
     steps: tuple[str, ...] = ()
@@ -186,6 +187,7 @@ class PassProgress(NamedTuple):
     failed: tuple[str, ...] = ()
     reworded: LayeredMap[str] = LayeredMap({})
     latest: LatestResult = LatestResult()
+    skipped: FrozenDict[SkipCause] = FrozenDict()
 
     def after_call(self, receipt: CallReceipt, key: str, origin: str) -> PassProgress:
         """Return the progress after a model call has ended."""
@@ -216,7 +218,7 @@ class ScopeRecord(NamedTuple):
         passed_over: The keys of the actions that were taken as done, or superseded with no call in their place.
         arrivals: By key, for the steps that ran side by side. They follow from the events, also in old journals.
         votes: By the digest of a call, the steps in all passes that have waited for a vote on it, or used one.
-        skipped: By `name_of_call`, the stamps of the calls that were not run because an action before them had failed.
+        unrun: By `name_of_call`, the stamps of the calls that were not run because an action before them had failed.
     """
 
     item: Any = None
@@ -236,7 +238,7 @@ class ScopeRecord(NamedTuple):
     content: str = ""
     arrivals: LayeredMap[Arrival] = LayeredMap({})
     votes: LayeredMap[tuple[str, ...]] = LayeredMap({})
-    skipped: FrozenDict[RestartCounts] = FrozenDict()
+    unrun: FrozenDict[RestartCounts] = FrozenDict()
 
     def name_of_call(self, key: str) -> str:
         """Identify a call by its key, and by the model's latest answer, which has asked for it among others."""

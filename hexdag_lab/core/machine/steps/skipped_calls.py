@@ -12,18 +12,17 @@ has asked for each. `worker.steps.call_order` is the worker's side.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
-
 from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.execution.shards import wake
 from hexdag_lab.core.machine.queues.table import version_at
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.proposals.proposal import ProposalState
-from hexdag_lab.core.runs.steps import SkipCause, StepGrant, StepIntent
+from hexdag_lab.core.runs.steps import SkipCause, StepGrant, StepIntent, StepPlace, Wake
 
 from .announced import drop
 from .decisions import first_of
-from .kept_answers import has_begun
+from .kept_answers import has_begun, tries_of
 from .passes import ScopePass
 from .record import StepEntry
 from .replay_rules import Restart, restart_between
@@ -48,31 +47,40 @@ def skip_if_outdated(step: Step, node: str, intent: StepIntent) -> StepGrant | N
     if not intent.looks:
         return None
     current = ScopePass.at(step.state, node, intent.place, step.at)
+    if (known_cause := current.scope.progress.skipped.get(intent.id)) is not None:  # a copy of a report may come late
+        return StepGrant("skip", why=_FOR_MODEL[known_cause])
     if current.is_outdated or not current.scope.progress.asked_by:  # the only call of its answer follows no other
         return None
     cause = _cause_of(current, intent)
-    if cause is None or _is_on_record(current, intent):
+    if cause is None or _was_tried(current, intent.key):
         return None
-    if intent.place.stage or step.state.nodes[node].submitted:  # or the pool only computes a lost result again
-        withdraw_unused(step, node, _requests_for(current, intent), cause)
-        step.emit(
-            ev.CallSkipped,
-            node=node,
-            version=version_at(step.state, intent.place),
-            place=intent.place,
-            tool=intent.name,
-            key=intent.key,
-            cause=cause,
-            why=_FOR_PEOPLE[cause],
-        )
+    requests = _requests_for(current, intent)
+    if not all(_waits_to_begin(step.state, entry) for entry in requests):
+        return None
+    drop(step, node, requests, _FOR_PEOPLE[cause], is_skipped=True)
+    step.emit(
+        ev.CallSkipped,
+        node=node,
+        version=version_at(step.state, intent.place),
+        step=intent.id,
+        place=intent.place,
+        tool=intent.name,
+        key=intent.key,
+        cause=cause,
+        why=_FOR_PEOPLE[cause],
+    )
     return StepGrant("skip", why=_FOR_MODEL[cause])
 
 
-def withdraw_unused(step: Step, node: str, waiting: Iterable[StepEntry], cause: SkipCause) -> list[StepEntry]:
-    """Give up those of some waiting calls that would begin after a yes, and return them."""
-    unused = [entry for entry in waiting if _waits_to_begin(step.state, entry)]
-    drop(step, node, unused, _FOR_PEOPLE[cause], is_skipped=True)
-    return unused
+def skip_waiting_calls(step: Step, node: str) -> None:
+    """Withdraw a noted node's requests at once, as no worker may be there. Their calls are skipped when they wake."""
+    state = step.state
+    current = ScopePass(state, node, StepPlace(), state.steps.scope(node, ""))
+    own = (entry for entry in state.steps.waiting_in(node) if entry.intent.looks and current.owns(entry))
+    unused = [entry for entry in own if _waits_to_begin(state, entry) and not _was_tried(current, entry.key)]
+    if unused:
+        drop(step, node, unused, _FOR_PEOPLE["note"], is_skipped=True)
+        wake(step, node, Wake(tuple(entry.id for entry in unused)))
 
 
 def _waits_to_begin(state: RunState, entry: StepEntry) -> bool:
@@ -96,7 +104,7 @@ def _cause_of(current: ScopePass, intent: StepIntent) -> SkipCause | None:
 def _was_skipped_after_failure(current: ScopePass, intent: StepIntent) -> bool:
     """The worker may not say so again, as when the tool needs a vote by now. After a retry, that action may succeed."""
     scope = current.scope
-    stamp = scope.skipped.get(scope.name_of_call(intent.key))
+    stamp = scope.unrun.get(scope.name_of_call(intent.key))
     return stamp is not None and restart_between(stamp, scope.stamp) in (Restart.CRASH, Restart.NOTE)
 
 
@@ -107,24 +115,19 @@ def _has_unread_note(current: ScopePass, intent: StepIntent) -> bool:
     return notes.own.count_at(intent.looks - 1) < len(notes.given)
 
 
-def _is_on_record(current: ScopePass, intent: StepIntent) -> bool:
-    """Whether this very call has begun or was refused, or an equal action had run before the model asked for it."""
+def _was_tried(current: ScopePass, key: str) -> bool:
+    """Whether this very call has begun, or an equal action had run before the model asked for it.
+
+    A try whose error is not replayed, as in a retry, does not count: the call would begin anew."""
     state, answer = current.state, current.scope.progress.asked_by
-    if any(entry.asked_by == answer for entry in _tries_of(current, intent)):
-        return True
-    if any(not _waits_to_begin(state, entry) for entry in _requests_for(current, intent)):
-        return True
-    action, model_call = current.action(intent.key), state.ledger.entries.get(answer)
+    for entry in tries_of(state, current.tool(key)):
+        is_void = entry.state == "raised" and not (entry.may_have_acted or current.counts(entry))
+        if answer and entry.asked_by == answer and not is_void:
+            return True
+    action, model_call = current.action(key), state.ledger.entries.get(answer)
     if action is None:
         return False
     return model_call is None or first_of(state, action).seq < model_call.seq
-
-
-def _tries_of(current: ScopePass, intent: StepIntent) -> Iterator[StepEntry]:
-    entry = current.tool(intent.key)
-    while entry is not None:
-        yield entry
-        entry = current.state.steps.entries.get(entry.previous)
 
 
 def _requests_for(current: ScopePass, intent: StepIntent) -> list[StepEntry]:

@@ -26,7 +26,7 @@ from .passes import has_caller, restart_ahead
 from .record import StepEntry
 from .replay_rules import RULES, UNCHANGED
 from .replies import ROUTINE
-from .skipped_calls import withdraw_unused
+from .skipped_calls import skip_waiting_calls
 
 _DECISIONS = (ev.ProposalApplied, ev.ProposalRejected, ev.ProposalExpired, ev.ProposalWithdrawn, ev.ProposalSuperseded)
 
@@ -103,20 +103,13 @@ def _restart_noted(step: Step) -> None:
         if not any(entry.pass_id[:2] == (rec.fence, rec.repeats) for entry in waiting):  # it is still replaying
             continue
         if keeps_answer(step.state, node):
-            _skip_waiting_calls(step, node)
+            skip_waiting_calls(step, node)
         elif node not in steps.running.values():  # that action would be left half done
             start_again(step, node, "it was waiting for a person")
             # A no stays, in case the node only replays that call.
             waiting = [entry for entry in waiting if not is_rejected(step.state, entry)]
             is_of_agent = all(entry.intent.looks and entry.request in step.state.proposals for entry in waiting)
             announced_steps.drop(step, node, waiting, f"{node} starts again to read a note", is_skipped=is_of_agent)
-
-
-def _skip_waiting_calls(step: Step, node: str) -> None:
-    """Withdraws the requests at once, as no worker may be there. Each call is skipped when it is announced again."""
-    own = [entry for entry in step.state.steps.waiting_in(node) if entry.intent.looks]
-    if withdrawn := withdraw_unused(step, node, own, "note"):
-        wake(step, node, Wake(tuple(entry.id for entry in withdrawn)))
 
 
 def _drop_unusable(step: Step, node: str) -> None:
