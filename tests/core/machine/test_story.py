@@ -117,7 +117,10 @@ SENTENCES = [
         "fit does not know whether refund was done: why",
     ),
     (ev.StepsDropped(1, 0.0, "fit", 1, ("s1",), "why"), "fit has withdrawn 1 step: why"),
-    (ev.CallSkipped(1, 0.0, "fit", 1, "s1", StepPlace(), "mail", "k", "note", "why"), "fit does not run mail, because why"),
+    (
+        ev.CallSkipped(1, 0.0, "fit", 1, "s1", StepPlace(), "mail", "k", "note", "why"),
+        "fit does not run mail, because why",
+    ),
     (ev.KeysRenamed(1, 0.0, "fit", 1, (), "ada"), "ada says that the new keys of fit are earlier items, renamed"),
     (
         ev.CasesMatched(1, 0.0, "fit", 1, (), (), "ada"),
