@@ -82,10 +82,11 @@ def forgotten_actions(state: RunState) -> list[tuple[StepEntry, int]]:
 
 def _names_of(entry: StepEntry) -> Iterator[tuple[str, ...]]:
     """Yield what a step shares with its replays, its other wordings and its further tries."""
-    yield (entry.origin,)
-    yield entry.node, entry.intent.place.scope, entry.key
-    if entry.call:
-        yield (entry.call,)
+    yield "origin", entry.origin
+    yield "key", entry.node, entry.intent.place.scope, entry.key
+    # A replayed error says nothing of the try that had followed it.
+    if entry.call and (entry.may_have_acted or not entry.is_replay):
+        yield "call", entry.call
 
 
 def _last_seqs(entries: Iterable[StepEntry]) -> dict[tuple[str, ...], int]:
