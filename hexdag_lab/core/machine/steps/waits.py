@@ -19,9 +19,9 @@ from hexdag_lab.core.runs.steps import StepOutcome, Wake
 from hexdag_lab.core.runs.worker import WorkerState
 
 from . import announced as announced_steps
+from . import noes
 from .evolve_steps import has_ended
 from .kept_answers import keeps_answer
-from .noes import is_rejected
 from .passes import has_caller, restart_ahead
 from .record import StepEntry
 from .replay_rules import RULES, UNCHANGED
@@ -49,12 +49,12 @@ def follow_up(step: Step, before: RunState, m: ms.Message) -> None:
     steps = step.state.steps
     # A case keeps its version, whatever becomes of its stage.
     nodes = sorted({steps.entries[id_].node for id_ in steps.node_waits})
-    for node in nodes:
-        if has_ended(step.state, node):
-            announced_steps.drop(step, node, steps.waiting_in(node), f"{node} has ended without it")
     for event in events:
         if isinstance(event, ev.VersionCommitted):
             _restart_edited(step, event.changeset, {*nodes, *before.steps.parked, *before.steps.given_up})
+    for node in nodes:  # also one that has just started again, and is blocked or skipped at once
+        if has_ended(step.state, node):
+            announced_steps.drop(step, node, steps.waiting_in(node), f"{node} has ended without it")
     if any(isinstance(event, ev.VersionCommitted | ev.NodeStarted) for event in events):
         for node in nodes:
             _drop_unusable(step, node)
@@ -107,7 +107,7 @@ def _restart_noted(step: Step) -> None:
         elif node not in steps.running.values():  # that action would be left half done
             start_again(step, node, "it was waiting for a person")
             # A no stays, in case the node only replays that call.
-            waiting = [entry for entry in waiting if not is_rejected(step.state, entry)]
+            waiting = [entry for entry in waiting if not noes.is_rejected(step.state, entry)]
             is_of_agent = all(entry.intent.looks and entry.request in step.state.proposals for entry in waiting)
             announced_steps.drop(step, node, waiting, f"{node} starts again to read a note", is_skipped=is_of_agent)
 
