@@ -62,7 +62,7 @@ class ShownPicture:
     def file(self) -> PictureFile | None:
         """It in its own format, or as PNG if providers refuse that format. None if it is broken."""
         try:
-            return _accepted_file(self._source)
+            return _make_file(self._source)
         except Exception:  # as in `id`
             return None
 
@@ -71,7 +71,7 @@ def _is_instance(value: Any, module: str, name: str) -> bool:
     return isinstance(value, getattr(sys.modules.get(module), name, ()))
 
 
-def _accepted_file(source: Any) -> PictureFile:
+def _make_file(source: Any) -> PictureFile:
     from PIL import Image
 
     is_file = isinstance(source, bytes)
@@ -80,17 +80,17 @@ def _accepted_file(source: Any) -> PictureFile:
     file_format = _FORMATS.get(image.format or "", "PNG")  # the content decides, since a media type may be wrong
     media_type = f"image/{file_format.lower()}"
     is_accepted = image.format == file_format and not getattr(image, "is_animated", False)
-    data = source if is_file and is_accepted else _encoded(image, file_format)
+    data = source if is_file and is_accepted else _encode(image, file_format)
     side = SCALED_SIDE
     while len(data) > MAX_BYTES or max(image.size) > MAX_SIDE:
         image = in_8_bits(image).copy()
         image.thumbnail((side, side))
-        data = _encoded(image, file_format)
+        data = _encode(image, file_format)
         side //= 2
     return PictureFile(data, media_type)
 
 
-def _encoded(image: Any, file_format: str) -> bytes:
+def _encode(image: Any, file_format: str) -> bytes:
     file = BytesIO()
     # EXIF says which way up a photo is.
     in_8_bits(image).save(file, format=file_format, quality=90, exif=image.info.get("exif", b""))

@@ -34,8 +34,9 @@ class Picture:
     png: bytes
 
     def __post_init__(self) -> None:
-        if not isinstance(self.png, bytes | bytearray | memoryview):
-            text = f"hx.Picture takes the bytes of a PNG file, not a {type(self.png).__name__}"
+        given: object = self.png
+        if not isinstance(given, bytes | bytearray | memoryview):
+            text = f"hx.Picture takes the bytes of a PNG file, not a {type(given).__name__}"
             raise SchemaError(f"{text}; use hx.Picture(Path(…).read_bytes()), or hx.Picture.from_figure(figure)")
         object.__setattr__(self, "png", bytes(self.png))
         if not self.png.startswith(_PNG_START) or len(self.png) < len(_PNG_START) + _SIZE.size:

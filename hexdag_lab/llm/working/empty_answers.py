@@ -46,7 +46,7 @@ class EmptyAnswers:
     def __init__(self, retries: int) -> None:
         self._retries, self._count = retries, 0
 
-    def checked(self, response: ModelResponse, parameters: ModelRequestParameters, model: str) -> ModelResponse:
+    def check(self, response: ModelResponse, parameters: ModelRequestParameters, model: str) -> ModelResponse:
         """Return an answer, without its parts if it is no result. pydantic-ai then asks again.
 
         Raises:
@@ -128,8 +128,8 @@ def _is_json_call(data: object, tools: Collection[str]) -> bool:
             return all(_is_json_call(each, tools) for each in data)
         case {"function": dict(inner)} | {"tool_calls": list(inner)}:
             return _is_json_call(inner, tools)
-        case {"name": str(name)} | {"tool": str(name)} | {"function": str(name)}:
-            return name in tools and any(field in data for field in _ARGUMENT_FIELDS)
+        case {"name": str(name), **rest} | {"tool": str(name), **rest} | {"function": str(name), **rest}:
+            return name in tools and any(field in rest for field in _ARGUMENT_FIELDS)
     return False
 
 

@@ -42,4 +42,4 @@ class _NodeModel(WrapperModel):
         response = await self._sent_copy.send(
             messages, self._attempt, lambda copy: self.wrapped.request(copy, model_settings, parameters)
         )
-        return self._empty_answers.checked(response, parameters, self._attempt.endpoint.name)
+        return self._empty_answers.check(response, parameters, self._attempt.endpoint.name)

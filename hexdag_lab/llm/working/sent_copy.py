@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
-from typing import NamedTuple
+from typing import NamedTuple, TypeGuard
 
 from pydantic_ai.exceptions import ModelHTTPError, UserError
 from pydantic_ai.messages import (
@@ -77,8 +77,8 @@ class SentCopy:
     async def send(self, messages: list[ModelMessage], attempt: ModelAttempt, send: Send) -> ModelResponse:
         """Send the copy of a conversation, and once more without its pictures if the server refuses those."""
         if any(map(_is_empty_answer, messages)):
-            # OpenAI refuses thoughts that nothing follows. And to ask again, pydantic-ai adds to the instructions.
-            messages = [replace(each, parts=[]) if _is_empty_answer(each) else each for each in messages]
+            # OpenAI refuses thoughts that nothing follows. And pydantic-ai's feedback changes the instructions.
+            messages = list(map(_without_lone_thoughts, messages))
             self.has_changed_history = True
         endpoint, passages = attempt.endpoint, self._passages(messages)
         has_pictures = any(passage.facts.pictures for passage in passages)
@@ -170,8 +170,12 @@ class SentCopy:
         return copy
 
 
-def _is_empty_answer(message: ModelMessage) -> bool:
+def _is_empty_answer(message: ModelMessage) -> TypeGuard[ModelResponse]:
     return isinstance(message, ModelResponse) and not message.text and not message.tool_calls
+
+
+def _without_lone_thoughts(message: ModelMessage) -> ModelMessage:
+    return replace(message, parts=[]) if _is_empty_answer(message) else message
 
 
 def _put(messages: list[ModelMessage], passage: _Passage, content: str | list[str | BinaryContent]) -> None:

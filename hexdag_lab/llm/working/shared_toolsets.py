@@ -26,10 +26,10 @@ async def usable_here(tools: Sequence[Any]) -> AsyncIterator[Sequence[Any]]:
         return
     async with LoopGuest() as guest:
 
-        def relayed(toolset: AbstractToolset[None]) -> AbstractToolset[None]:
+        def relay(toolset: AbstractToolset[None]) -> AbstractToolset[None]:
             return _RelayedToolset(toolset, guest) if has_base(toolset, "MCPToolset") else toolset
 
-        yield [tool.visit_and_replace(relayed) if isinstance(tool, AbstractToolset) else tool for tool in tools]
+        yield [tool.visit_and_replace(relay) if isinstance(tool, AbstractToolset) else tool for tool in tools]
 
 
 @dataclass

@@ -98,16 +98,16 @@ class TaskModel(Model):
 
         async def send(copy: list[ModelMessage]) -> ModelResponse:
             is_changed = self._sent_copy.has_changed_history
-            model = self._limited(without_stale_thinking(wrapped) if is_changed else wrapped, attempt, conversation)
+            model = self._with_limits(without_stale_thinking(wrapped) if is_changed else wrapped, attempt, conversation)
             prepared = conversation if copy is messages else wrapped.prepare_messages(copy)
             return await model.request(prepared, None, parameters)
 
         response = await self._sent_copy.send(messages, attempt, send)
         if response.finish_reason == "length":
             raise NoAnswer(CallOutcome.TRUNCATED, attempt.cut_off())
-        return self._empty_answers.checked(response, parameters, endpoint.name)
+        return self._empty_answers.check(response, parameters, endpoint.name)
 
-    def _limited(self, wrapped: Model, attempt: ModelAttempt, conversation: list[ModelMessage]) -> Model:
+    def _with_limits(self, wrapped: Model, attempt: ModelAttempt, conversation: list[ModelMessage]) -> Model:
         def recording_key(_sent: list[ModelMessage]) -> str:
             return self._recording_key(conversation)
 

@@ -190,7 +190,7 @@ class _Loop(asyncio.SelectorEventLoop):
         timer = super().call_at(when, fire, context=context)
         return timer
 
-    def create_task(self, coro: Any, **options: Any) -> asyncio.Task[Any]:  # type: ignore[override]  # as below
+    def create_task(self, coro: Any, **options: Any) -> asyncio.Task[Any]:
         user, connection = _current.get() or _guest.get(), self.connections.of_session(coro)
         if user is None or connection is None:
             return super().create_task(coro, **options)
