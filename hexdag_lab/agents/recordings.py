@@ -30,7 +30,9 @@ _ADDED_NODE = re.compile(r"^\+ ([\w-]+_[1-9]\d*): ", re.MULTILINE)
 _REQUEST_EVENT = re.compile(r"^(\S+ rejected\b|.+ on \S+: request changes).*(?=\n.*<untrusted )", re.MULTILINE)
 _FORM = re.compile(r"^form [0-9a-f]{64}$", re.MULTILINE)
 _FEEDBACK = re.compile(
-    r"<pyai:(retry_feedback|validation_errors)>.*?</pyai:\1>|^retry-prompt \[[^\n]*", re.DOTALL | re.MULTILINE
+    r"<pyai:(retry_feedback|validation_errors)>.*?</pyai:\1>|^retry-prompt \[[^\n]*"
+    r'|^tool-return \[\{"type": [^\n]*',  # the same errors, if the form is a tool
+    re.DOTALL | re.MULTILINE,
 )
 _OBJECTIONS = re.compile(r"(?<=Your answer cannot be used:)(\n- .*)+")
 _REWORDED = re.compile(

@@ -8,6 +8,7 @@ from pydantic import BaseModel
 import hexdag_lab as hx
 from hexdag_lab.agents.answers import MAX_REASON, BallotAnswer, WordsAnswer, change_form
 from hexdag_lab.agents.compact_schema import compact
+from hexdag_lab.agents.recordings import Tape
 from tests.agents.conftest import NEEDS_MODELS, clean, load, said
 from tests.agents.strict_provider import Say, StrictProvider
 from tests.agents.task_plans import add, add_planner, plan
@@ -103,3 +104,14 @@ def test_a_model_at_a_url_gets_the_list_of_names(lab, serve):
     planner = add_planner(lab, serve, plan(add("writer", "new1", "Write")))
     lab.start(goal="Write").wait(PATIENCE)
     assert "new60" in json.dumps(planner.asked[0].body["response_format"])
+
+
+@pytest.mark.parametrize("feedback", ["tool-return {}", "<pyai:validation_errors>\n{}\n</pyai:validation_errors>"])
+def test_a_corrected_plan_plays_although_its_schema_and_its_errors_had_other_names(feedback, tmp_path):
+    def key(form, message):
+        errors = json.dumps([{"type": "literal_error", "msg": message}])
+        return f"model m\nform {form * 64}\nGoal: Write\nOperations: writer\n{feedback.format(errors)}"
+
+    tape = Tape(tmp_path / "tape.jsonl")
+    tape.record(key("a", "Input should be 'new1' or 'new2'"), b"the correction")
+    assert tape.play(key("b", "use sales, or new1")) == b"the correction"
