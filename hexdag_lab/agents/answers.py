@@ -40,6 +40,7 @@ MAX_TASKS_IN_PLAN = 60  #: new nodes, if agents take tasks, since a task cannot 
 MAX_NAMED = 60  #: up to this many nodes, the schema lists their names, so that the model cannot use others
 MAX_REASON = 1500  #: characters; it is also the answer to a question in words
 MAX_BALLOT_REASON = 400
+MAX_REVIEW_REASON = 2000  #: of a vote on an answer, whose agent needs to learn what to mend
 
 _Scalar = str | int | float | bool
 
@@ -66,6 +67,19 @@ class BallotAnswer(_Form):
     decision: Annotated[Literal["abstain", "reject", "request_changes", "approve"], BeforeValidator(plain_word)]
 
     _cut_reason = _cut_to(MAX_BALLOT_REASON)
+
+    def ballot(self) -> Ballot:
+        """The ballot for this answer."""
+        return Ballot(Choice(self.decision), self.reason)
+
+
+class AnswerBallot(_Form):
+    """A vote on an answer. The reason comes first, so that it is thought of before the decision is said."""
+
+    reason: str = Field(max_length=MAX_REVIEW_REASON, description="what you have checked, or what is wrong and why")
+    decision: Annotated[Literal["abstain", "reject", "request_changes", "approve"], BeforeValidator(plain_word)]
+
+    _cut_reason = _cut_to(MAX_REVIEW_REASON)
 
     def ballot(self) -> Ballot:
         """The ballot for this answer."""

@@ -40,6 +40,7 @@ from hexdag_lab.runtime.publish.call_context import conversation_before, unread_
 from hexdag_lab.runtime.publish.case_so_far import earlier_stages
 from hexdag_lab.runtime.publish.run_view import ProposalView
 
+from .answer_vote import vote_on_answer
 from .asking import RULES, ask_about, goal_text, link_of
 from .reading import (
     described_inputs,
@@ -82,6 +83,8 @@ class Votes:
         state, proposal = context.run.state, context.run.state.proposals[context.proposal.id]
         if proposal.call is not None:
             return await _vote_on_call(self.mind, context, proposal)
+        if proposal.is_answer:
+            return await vote_on_answer(self.mind, context)
         half, change = self.mind.context_tokens // 2, proposal.changeset
         touched = [*sorted(change.touches), *(name for edge in sorted(change.edges) for name in edge)]
         touched += _studied(state, proposal)

@@ -10,6 +10,7 @@ from hexdag_lab.core.proposals.proposal import Proposal
 
 from . import events as ev
 from .discussion import turns
+from .proposals import answers
 from .proposals.apply_proposal import MOVED, end, rebase_proposal
 from .proposals.proposals import settle
 from .step import Step
@@ -30,6 +31,7 @@ def follow_proposals(step: Step) -> None:
         if isinstance(event, ev.VersionCommitted):
             # Two agents' plans for the same task are alternatives, so the one that is applied ends the others.
             turns.end_rivals(step, event.proposal)
+            follow_answers(step)  # first, because an answer must not be rebased on another question
             _rebase_open_changes(step)
         elif isinstance(event, ev.ProposalRevised):
             # Ask the policy at once, because it may need no new ballot, for example if the owner is the proposer.
@@ -39,6 +41,13 @@ def follow_proposals(step: Step) -> None:
             _end_suspension(step, edit=proposal)  # does nothing unless it was a person's edit of another proposal
             # An agent may try again if its proposal has ended in a conflict, or has failed a check after the vote.
             turns.ask_again(step, proposal)
+
+
+def follow_answers(step: Step) -> None:
+    """Bring the open answers of agents that compute up to date with their nodes."""
+    state = step.state
+    if state.open and any(seat.computes for seat in state.seats.values()):
+        answers.follow_nodes(step)
 
 
 def _rebase_open_changes(step: Step) -> None:

@@ -40,6 +40,7 @@ from .proposals import (
     advice,
     agent_suspension,
     apply_proposal,
+    goal_notes,
     holding,
     outcomes,
     proposals,
@@ -150,6 +151,8 @@ def _follow_up_proposals(step: Step, old_state: RunState, message: ms.Message) -
     # One proposal's end may change the others. The handler of `Dispatch` has seen to that itself.
     if step.state.proposals is not old_state.proposals and not isinstance(message, ms.Dispatch):
         aftermath.follow_proposals(step)
+    if step.state.nodes is not old_state.nodes:
+        aftermath.follow_answers(step)
     # In a queue with groups, a new message may outdate a call of a tool that waits for approval.
     if old_state.queue is not None and old_state.queue.terms.group:
         queue_requests.replace_requests(step)
@@ -421,6 +424,9 @@ def _dispatch(step: Step, message: ms.Dispatch) -> None:
     _apply_proposals(step)
     budget_requests.watch(step)  # pauses the run at a limit of its budget, or resumes it if the work fits again
     attempts.dispatch(step, message)
+    if (note := goal_checks.due_note(step.state)) and attempts.may_meet_goal(step.state):
+        goal_notes.send_note(step, note)
+        attempts.dispatch(step, message)
     if step.state.queue is not None:
         walkers.dispatch(step)  # gives the waiting cases to walkers
     # If this dispatch has met a node that the budget cannot pay for, the run may have to pause and ask for more.

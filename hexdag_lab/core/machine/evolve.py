@@ -573,7 +573,7 @@ def _node_suspended(state: RunState, event: ev.NodeSuspended) -> RunState:
     )  # fmt: skip
     waiters = FrozenDict({**state.waiters, event.waits_for: (*state.waiters.get(event.waits_for, ()), event.node)})
     state = state._replace(
-        nodes=state.nodes.set(event.node, record), outstanding=state.outstanding - 1, waiters=waiters
+        nodes=state.nodes.set(event.node, record), outstanding=state.outstanding - old.submitted, waiters=waiters
     )
     return recount_upstreams(state, state.dag.dependents(event.node))
 

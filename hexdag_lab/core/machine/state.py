@@ -29,12 +29,12 @@ from hexdag_lab.core.runs.region import Reach
 from hexdag_lab.core.runs.run import RESTING, SETTLED, Claim, NodeRecord, NodeState, RunStatus, Trial
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.votes.agent import Seat
-from hexdag_lab.core.votes.policies.for_answers import policy_for_answer
+from hexdag_lab.core.votes.policies import for_answers
 from hexdag_lab.core.votes.policies.for_notes import policy_for_note
 from hexdag_lab.core.votes.policies.people import deadline_of, opinion_of
 from hexdag_lab.core.votes.policies.presets import solo as _solo
 from hexdag_lab.core.votes.policies.tool_vote import ToolVote
-from hexdag_lab.core.votes.policy import Electorate, Policy, Verdict
+from hexdag_lab.core.votes.policy import Both, Electorate, Policy, Verdict
 from hexdag_lab.core.votes.trust import Trust
 
 from .case_tests.state import PastCaseTests
@@ -306,13 +306,15 @@ class RunState(NamedTuple):
 
     def policy_for(self, proposal: Proposal) -> Policy:
         """Return the policy that decides a proposal, which is usually the run's own."""
+        if proposal.is_answer:
+            return for_answers.policy_for_answer(self.policy, proposal.cast())
+        if proposal.is_goal_note:
+            return Both(())  # no rule objects
         # `noted` has the nodes that get a new note; `notes` also has those whose note is taken back.
         sends_note = proposal.changeset.notes and proposal.changeset.noted
         voters = proposal.electorate  # None until the vote opens
         if sends_note and voters is not None:
             return policy_for_note(self.policy, voters, self.readers_of_note(proposal))
-        if proposal.is_answer and voters is not None:
-            return policy_for_answer(self.policy, voters)
         if self.earlier_rules:  # a queue's policies or catalog were replaced, perhaps after this vote had opened
             return self._policy_after_new_rules(proposal)
         is_tool_call = proposal.call is not None  # calls have a policy of their own, which `vote_on` looks up

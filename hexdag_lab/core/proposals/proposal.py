@@ -405,6 +405,12 @@ class Proposal:
     #: why the approved call was given up before it began
     why_not_run: str = field(default="", kw_only=True)
     is_answer: bool = field(default=False, kw_only=True)  #: its `node` gives itself an `Answer`, and nothing else
+    is_goal_note: bool = field(default=False, kw_only=True)  #: the lab tells a task why the goal is not met
+
+    @property
+    def counts_for_caps(self) -> bool:
+        """Whether it counts towards its agent's cap on proposals. A renewal and an answer were asked for."""
+        return not (self.renews or self.is_answer)
 
     @property
     def touches_approve(self) -> bool:

@@ -118,6 +118,8 @@ class Electorate:
         often_rerun: The nodes that the same agent has made run again three times in that way. They need one too.
         tool: The name of the tool, if the vote is on a call. Empty before 0.10.
         exposed: The nodes with `preview=False` whose results an agent's change gives to a model. They need a person.
+        answer_number: If the vote is on an agent's answer to a task, 1 plus the number of those that were sent back.
+        lacks_models: Whether models would have voted on that answer, but may not see its data. The owner decides then.
     """
 
     seats: tuple[Seat, ...]
@@ -151,6 +153,8 @@ class Electorate:
     acting_tasks: tuple[str, ...] = field(default=(), kw_only=True)
     tool: str = field(default="", kw_only=True)
     exposed: tuple[str, ...] = field(default=(), kw_only=True)
+    answer_number: int = field(default=0, kw_only=True)
+    lacks_models: bool = field(default=False, kw_only=True)
 
 
 Ballots = dict[str, Ballot]

@@ -17,6 +17,7 @@ from math import isclose
 from typing import Any, NamedTuple
 
 from hexdag_lab.core.base.errors import Refused, SchemaError
+from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.serial import loads
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.renaming import renamed
@@ -419,6 +420,8 @@ class _Audit:
                 self._answer(event)
             case ev.TurnBegan(occasion="message") | ev.CaseRated():
                 self._feedback(event)
+            case ev.TrialStarted() if self._comes_with_answer(event):
+                pass  # nothing runs, and its agent has signed the answer
             case ev.TrialStarted() | ev.CaseTestStarted():
                 proof = self._signature(event.seq, _request_for(event), event.at)
                 self.votes.append(_vote(event.proposal, event.by, "tried", event.at, event.via, proof, event.proof))
@@ -430,6 +433,10 @@ class _Audit:
                 self.granted.append(room_to_answer(study_of(self.state), event.at))
             case _:
                 self._look_at_decision(event)
+
+    def _comes_with_answer(self, event: ev.TrialStarted) -> bool:
+        proposal = self.state.proposals.get(event.proposal)
+        return proposal is not None and proposal.is_answer and event.by == proposal.by
 
     def _look_at_decision(self, event: ev.AnyEvent) -> None:
         match event:
@@ -472,7 +479,9 @@ class _Audit:
             steers=p.steers, notebook=p.notebook or "", node=p.node or "", fix=p.fix, back_to=p.back_to, title=p.title,
             edits=edits,
         )  # fmt: skip
-        asks = p.by == ASKER and p.kind in ("budget", "tool_call") and p.proof is None
+        is_only_note = bool(p.changeset.noted) and replace(p.changeset, notes=FrozenDict()).empty
+        is_request = p.kind in ("budget", "tool_call") or (p.is_goal_note and is_only_note)
+        asks = p.by == ASKER and is_request and p.proof is None
         if p.evidence is not None:
             proof = self._by_study(seq, p, p.evidence.study)
         else:

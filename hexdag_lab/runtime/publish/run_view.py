@@ -60,6 +60,7 @@ from hexdag_lab.serialization import preview as previewing
 
 from . import call_messages, item_list, item_values, past_cases
 from . import cases as case_views
+from . import proposed_answer as answer_views
 from . import step_reader as step_reading
 from .call_list import CallList
 from .case_passes import was_stage
@@ -307,6 +308,13 @@ class ProposalView:
     def evidence(self) -> evidence_records.Evidence | None:
         """What a study has measured about the change; None unless a study has proposed it."""
         return study_opening.evidence_now(self._state, self._proposal)
+
+    @property
+    def proposed_answer(self) -> answer_views.ProposedAnswer | None:
+        """If an agent answers a task with code: its `question`, `inputs`, `words`, `source` and `result`; else None."""
+        if not self._proposal.is_answer:
+            return None
+        return answer_views.ProposedAnswer(self._proposal, self._state, self._viewer, self._read, preview)
 
     @property
     def terms(self) -> StudyTerms | None:

@@ -9,14 +9,17 @@ from collections import Counter
 from dataclasses import replace
 
 from hexdag_lab.core.base.canon import hash_of
-from hexdag_lab.core.base.wording import first_few
+from hexdag_lab.core.base.wording import first_few, shortened
+from hexdag_lab.core.dag.answer import GOAL_TASK
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.answers import computes
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.proposals.goal_check import RESULT, RESULTS, GoalCheck
-from hexdag_lab.core.proposals.turn import MAX_REPAIRS
-from hexdag_lab.core.runs.run import NodeRecord, NodeState
+from hexdag_lab.core.proposals.proposal import ProposalState
+from hexdag_lab.core.proposals.turn import MAX_MESSAGE, MAX_REPAIRS
+from hexdag_lab.core.runs.run import NodeRecord, NodeState, RunStatus
 
 MAX_NAMED = 6  #: nodes in a reason
 
@@ -105,7 +108,7 @@ def follow_goal(step: Step) -> bool:
     check = replace(check, version=state.version)
     if str(check) != str(state.discussion.goal_check):  # such as after a repair that has changed no result
         step.emit(ev.GoalChecked, check=check)
-    return check.met is False and _ask_to_meet_goal(step)
+    return check.met is False and (_ask_to_meet_goal(step) or bool(due_note(step.state)))
 
 
 def _ask_to_meet_goal(step: Step) -> bool:
@@ -122,6 +125,33 @@ def _ask_to_meet_goal(step: Step) -> bool:
     for name in names:
         step.emit(ev.TurnBegan, agent=name, occasion="unmet", text=check.reason, briefs_tasks=True)
     return bool(names)
+
+
+def due_note(state: RunState) -> str:
+    """Return the note that tells the task `answer` why the goal is not met; empty if none is due."""
+    is_idle = state.status is RunStatus.RUNNING and not (state.left or state.open)
+    if state.discussion.done_when is None or not is_idle or not _answers_for_goal(state):
+        return ""
+    earlier_notes = [proposal for proposal in state.proposals.values() if proposal.is_goal_note]
+    if len(earlier_notes) >= MAX_REPAIRS or any(note.state is not ProposalState.APPLIED for note in earlier_notes):
+        return ""
+    # The check must not undo what a person has done to a run at rest, and new data must not call a model.
+    latest_change = state.proposals.get(state.versions[-1].proposal or "")
+    is_agents_own = latest_change is not None and (latest_change.is_answer or latest_change.is_goal_note)
+    if state.discussion.rested_at and not is_agents_own:
+        return ""
+    check = _answer_without_call(state) or _earlier_answer(state)
+    if check is None or check.met is not False:
+        return ""
+    return shortened(f"The result does not meet the goal: {check.reason or 'its check says no'}", MAX_MESSAGE)
+
+
+def _answers_for_goal(state: RunState) -> bool:
+    """Whether the task `answer` has given a result, and no planner could do anything about the goal."""
+    if GOAL_TASK not in state.dag or any(seat.plans for seat in state.seats.values()):
+        return False
+    record = state.nodes[GOAL_TASK]
+    return record.state is NodeState.SUCCEEDED and not record.set_by and computes(state, state.dag.nodes[GOAL_TASK])
 
 
 def record_check(step: Step, m: ms.RecordGoalCheck) -> None:

@@ -265,6 +265,8 @@ def _restart_vote(
 def _needed_new_vote(step: Step, proposal: Proposal, rebased: Changeset, effect: Effect) -> NewVote | None:
     """Return the vote that an approved change needs, now that it has `effect`; None if its approval stands."""
     assert proposal.electorate is not None
+    if proposal.is_answer:  # the attempt that it ends is the one that has proposed it, so no work is lost
+        return None
     # The first test is for an unaltered change. `vote_on_larger_effect`, below, objects to one that differs.
     is_same_change = rebased.digest == proposal.changeset.digest
     if is_same_change and discards_unforeseen_work(step.state, proposal, effect.losses):

@@ -18,7 +18,8 @@ from .electorate import may_join, may_vote
 
 def may_edit(state: RunState, original: Proposal, name: str) -> bool:
     seat = state.seats.get(name)
-    return seat is not None and seat.human and original.changes_graph and may_vote(state, original, name)
+    is_editable = original.changes_graph and not original.is_answer
+    return seat is not None and seat.human and is_editable and may_vote(state, original, name)
 
 
 def refusal_of_edit(state: RunState, m: ms.Propose) -> Refused | None:
@@ -28,6 +29,9 @@ def refusal_of_edit(state: RunState, m: ms.Propose) -> Refused | None:
         return Refused(f"there is no proposal {m.edits!r} to edit", rule="unknown-proposal", fix="see run.proposals")
     if m.in_reply_to:
         return Refused("a proposal cannot both edit one and replace another", rule="edit", fix="leave out in_reply_to")
+    if original.is_answer:
+        text = f"{original.id} is an answer, whose words and result belong to its code, so it cannot be edited"
+        return Refused(text, rule="edit", fix='ask for changes, as in p.vote("request_changes", reason="…")')
     if not may_edit(state, original, m.by):
         text = f"only a person who may vote on the change {original.id} can edit it, not {m.by}"
         return NotAllowed(text, rule="person", fix="make a proposal of your own")

@@ -23,7 +23,6 @@ from hexdag_lab.core.votes.policies.people import needs_owner
 from hexdag_lab.core.votes.policy import Electorate, Verdict
 from hexdag_lab.core.votes.trust import Earned
 
-from .answers import gets_foreign_answer
 from .deciders import rule_keepers
 from .hidden_results import exposed_results
 from .late_inputs import has_side_effects, with_rerun_risks
@@ -199,12 +198,12 @@ def agents_of_study(state: RunState, proposal: Proposal) -> list[str]:
 def _nodes_needing_person(state: RunState, proposal: Proposal) -> tuple[str, ...]:
     """Return the nodes of an agent's proposal that are too risky for agents alone to approve; none for a person's."""
     proposer = state.seats.get(proposal.by)
-    if proposal.is_answer or (proposer is not None and proposer.human):
+    if proposer is not None and proposer.human:
         return ()
     risky_operations = {name: operation for name, operation in state.operations.items() if operation.risk == HIGH}
     risky_nodes = set()
     for name, spec in proposal.changeset.new_specs.items():
-        is_source_text = is_text(spec) or gets_foreign_answer(state, proposal, name)  # the agent has written the code
+        is_source_text = is_text(spec) or _gets_other_answer(state, spec)  # the agent has sent code as text
         is_risky_operation = operation_of(risky_operations, spec) is not None
         # A new prompt may come from a prompt injection, since its author has read text from outsiders.
         if is_source_text or is_risky_operation or spec.code.has_new_prompt:
@@ -216,6 +215,12 @@ def _nodes_needing_person(state: RunState, proposal: Proposal) -> tuple[str, ...
     if proposer is not None and proposer.plans:
         risky_nodes.update(_repeated_effects(state, proposal))
     return tuple(sorted(risky_nodes))
+
+
+def _gets_other_answer(state: RunState, spec: NodeSpec) -> bool:
+    """An earlier answer may have been replaced for a good reason, or may have a wider sandbox."""
+    old = state.dag.nodes.get(spec.name)
+    return spec.answer is not None and (old is None or old.answer != spec.answer)
 
 
 def acting_tasks(state: RunState, proposal: Proposal) -> tuple[str, ...]:

@@ -76,7 +76,7 @@ def _why_caps_stop_agent(state: RunState, proposal: Proposal) -> str:
         return ""
     # The checks of all four caps have the same `rule`, so test the caps on proposals and on depth again here.
     caps = state.seats[proposal.by].limits
-    earlier_count = sum(other.by == proposal.by and not other.renews for other in state.proposals.values())
+    earlier_count = sum(other.by == proposal.by and other.counts_for_caps for other in state.proposals.values())
     is_too_many = caps.proposals is not None and earlier_count >= caps.proposals
     is_too_deep = caps.depth is not None and proposal.depth > caps.depth
     if is_too_many or is_too_deep:

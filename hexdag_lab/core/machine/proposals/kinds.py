@@ -29,6 +29,7 @@ from hexdag_lab.core.studies.terms import StudyExtension, StudyTerms
 from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.core.votes.policy import Electorate
 
+from . import answers
 from .apply_proposal import apply_change, reject_since_vote, relieve, still_awaited_nodes, voters
 from .checks import cap_checks, examine
 from .deciders import rule_checks, say_changes, who_loses_a_say
@@ -78,11 +79,31 @@ class _GraphChange(ProposalKind):
         proposal = replace(self.proposal, approval_changes=tools.approvals, edited_actions=tools.edited_actions)
         return replace(proposal, changeset=rebased, effect=effect, checks=checks)
 
+    def check_caps(self, state: RunState, proposer: Seat) -> list[Check]:
+        checks = super().check_caps(state, proposer)
+        if proposer.human or all(spec.answer is None for spec in self.proposal.changeset.new_specs.values()):
+            return checks
+        return [*answers.foreign_answer_checks(state, self.proposal), *checks]
+
     def electorate(self, state: RunState) -> Electorate:
         return electorate_of_change(state, self.proposal)
 
     def apply(self, step: Step, by: str) -> None:
         apply_change(step, self.proposal.id, by)
+
+
+class _Answer(_GraphChange):
+    def check_caps(self, state: RunState, proposer: Seat) -> list[Check]:
+        """Caps limit what an agent starts by itself. It was asked for its answer, and `MAX_ANSWERS` limits those."""
+        return []
+
+    def electorate(self, state: RunState) -> Electorate:
+        return answers.electorate_of_answer(state, self.proposal)
+
+
+class _GoalNote(_GraphChange):
+    def electorate(self, state: RunState) -> Electorate:
+        return replace(plain_electorate(state, self.proposal), seats=())
 
 
 class _WithoutVersion(ProposalKind):
@@ -215,6 +236,10 @@ def rules_for(proposal: Proposal) -> ProposalKind:
             return _StudyExtension(proposal, extension)
         case Proposal(steers=NewRules() as new):
             return _RuleChange(proposal, new)
+        case Proposal(is_answer=True):
+            return _Answer(proposal)
+        case Proposal(is_goal_note=True):
+            return _GoalNote(proposal)
     return _GraphChange(proposal)
 
 

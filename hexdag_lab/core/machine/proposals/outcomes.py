@@ -153,6 +153,8 @@ def _turned_out(state: RunState, proposal: Proposal, applied: Mapping[int, Chang
             return False, f"reverted in v{number}"
     changed = {name: change.after for name, change in proposal.changeset.nodes.items() if change.new is not None}
     own = [n for n, digest in changed.items() if n in state.dag and state.dag.entries[n].spec.digest == digest]
+    if proposal.is_answer:  # its code had run before the vote, and may only fail later because of other data
+        own = []
     if failed := [name for name in own if state.nodes[name].state is NodeState.FAILED]:
         return False, f"{failed[0]} failed"
     cost = sum((charged_cost(state.dag.entries[name].spec, state.nodes[name]) for name in own), Fraction(0))
@@ -162,6 +164,8 @@ def _turned_out(state: RunState, proposal: Proposal, applied: Mapping[int, Chang
         return _turned_out_for_goal(state, proposal.version)
     if (objective := measured(state, proposal)) is not None:
         return None if objective.good is None else (objective.good, objective.why)
+    if proposal.is_answer:
+        return None
     if own and all(state.nodes[name].state is NodeState.SUCCEEDED for name in own):
         return True, "its nodes completed"
     return (True, "it has lasted") if _has_lasted(state, proposal.version) and not own else None

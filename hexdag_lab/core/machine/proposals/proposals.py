@@ -46,10 +46,9 @@ from hexdag_lab.core.votes.ballot import BY_DEFAULT, Ballot, Choice
 from hexdag_lab.core.votes.policies.people import deadline_of, opinion_of
 from hexdag_lab.core.votes.policy import Electorate, Verdict
 
-from . import call_ballots, signatures
+from . import answers, call_ballots, signatures
 from .advice import may_advise, record_advice, with_reviews
 from .agent_suspension import suspend
-from .answers import is_answer
 from .apply_proposal import (
     approve,
     deciders,
@@ -163,7 +162,7 @@ def _new_proposal(state: RunState, message: ms.Propose, base: int, at: float) ->
         shown_cases=cases_shown_to(state, message.by),  # cases that an agent has seen are no fair test of it
         back_to=message.back_to,
         title=message.title,
-        is_answer=is_answer(state, message),
+        is_answer=message.tried is not None and answers.is_answer(state, message),
         # `edits` names the proposal of which this one is a person's corrected copy. A revision keeps that link.
         edits=state.proposals[message.in_reply_to].edits if message.in_reply_to else message.edits,
     )
@@ -188,7 +187,7 @@ def _agent_wakes_run(state: RunState, message: ms.Propose, proposal: Proposal, t
     """
     if turn is not None:  # the agent was asked for this proposal, so the answer depends on why it was asked
         return _wakes_in_turn(state, turn)
-    if state.seats[message.by].human:
+    if state.seats[message.by].human or proposal.is_answer:  # an answer ends work, and brings none
         return False
     if message.cause == REST:  # the agent reacts to the end of the run
         return True
@@ -564,6 +563,7 @@ def open_vote(step: Step, proposal: Proposal, wakes: bool = False, tried: Tried 
         return end(step, ev.ProposalRejected, proposal.id, message_with_fix(failed_checks[0]), CHECKS)
     step.emit(ev.ProposalOpened, proposal=proposal.id, by=proposal.by)
     if proposal.is_answer and tried is not None:
+        answers.supersede_earlier(step, proposal)
         trials.record_answer_result(step, proposal, tried)
     # Ask the policy at once, since some proposals need no ballot, such as the owner's own under the default policy.
     settle(step, proposal.id)
@@ -882,12 +882,16 @@ def _default_ballots(step: Step, proposal: Proposal, electorate: Electorate, at:
     if deadline is None or at < deadline:
         return []
     ballots = proposal.cast()
-    default_choices = {seat.id: seat.otherwise for seat in electorate.seats if seat.id not in ballots}
-    return [
-        Ballot(choice, "no vote by the deadline", name, step.at, BY_DEFAULT)
-        for name, choice in default_choices.items()
-        if choice is not None
+    silent_seats = [seat for seat in electorate.seats if seat.id not in ballots]
+    default_ballots = [
+        Ballot(seat.otherwise, "no vote by the deadline", seat.id, step.at, BY_DEFAULT)
+        for seat in silent_seats
+        if seat.otherwise is not None and not (seat.human and proposal.is_answer)  # an answer waits for a person
     ]
+    if proposal.is_answer:
+        proposal = replace(proposal, ballots=(*proposal.ballots, *default_ballots))
+        default_ballots += answers.ballots_at_deadline(step.state, proposal, step.at)
+    return default_ballots
 
 
 def withdraw(step: Step, message: ms.Withdraw) -> None:

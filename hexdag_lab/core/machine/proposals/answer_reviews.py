@@ -1,0 +1,102 @@
+"""What the vote on an answer has come to: the facts for screens, and what the answer's task is told."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from hexdag_lab.core.dag.answer import Answer
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
+from hexdag_lab.core.votes.ballot import OBJECTIONS, Ballot, Choice
+from hexdag_lab.core.votes.policies.for_answers import WhyOwner, policy_for_answer
+
+
+class AnswerReview(NamedTuple):
+    """The vote on an answer so far."""
+
+    approvers: tuple[str, ...]
+    objections: tuple[Ballot, ...]  #: each no, and each request for changes
+    is_unreviewed: bool  #: it has passed without anybody's yes, so screens say "not reviewed"
+    is_sent_back: bool  #: its agent was given the objections, to answer again
+    why_owner: WhyOwner  #: why the owner decides or has decided; `WHY_OWNER` has the words
+
+
+def answer_in(proposal: Proposal) -> Answer:
+    """Return the answer that a proposal with `is_answer` gives to its node."""
+    answer = proposal.changeset.new_specs[proposal.node].answer
+    assert answer is not None
+    return answer
+
+
+def review_of(state: RunState, proposal: Proposal, viewer: str | None = None) -> AnswerReview:
+    """Return the state of an answer's vote, as far as `viewer` may know it. None sees sealed ballots too."""
+    vote = policy_for_answer(state.policy, proposal.cast())
+    ballots = [ballot for ballot in proposal.seen_by(viewer, vote) if ballot.present]
+    approvers = tuple(ballot.voter for ballot in ballots if ballot.choice is Choice.APPROVE)
+    why_owner: WhyOwner = ""
+    if proposal.electorate is not None:
+        why_owner = vote.ruling(proposal.cast(), proposal.electorate, proposal.decided_at or state.at).why_owner
+    return AnswerReview(
+        approvers=approvers,
+        objections=tuple(ballot for ballot in ballots if ballot.choice in OBJECTIONS),
+        is_unreviewed=proposal.state is ProposalState.APPLIED and not approvers,
+        is_sent_back=bool(objections_to(proposal)),
+        why_owner=why_owner,
+    )
+
+
+def approved_answer(state: RunState, name: str) -> Proposal | None:
+    """Return the latest answer of a node that was applied; None if it has none, or has it from another run."""
+    proposals = (state.proposals.get(version.proposal or "") for version in reversed(state.versions))
+    answers = (proposal for proposal in proposals if proposal is not None and proposal.is_answer)
+    present = state.dag.nodes[name].answer
+    return next((proposal for proposal in answers if proposal.node == name and _is_origin(proposal, present)), None)
+
+
+def _is_origin(proposal: Proposal, answer: Answer | None) -> bool:
+    """A revert may have brought an earlier answer back, and a person may have edited the code since."""
+    proposed = answer_in(proposal)
+    return answer is not None and (proposed.source_digest, proposed.words) == (answer.source_digest, answer.words)
+
+
+def earlier_answer(state: RunState, proposal: Proposal) -> Proposal | None:
+    """Return the answer of the same node that was sent back before this one; None for a first answer."""
+    if answer_in(proposal).number == 1:
+        return None
+    answers = [other for other in state.proposals.values() if other.is_answer and other.node == proposal.node]
+    earlier = [other for other in answers if state.arrivals[other.id] < state.arrivals[proposal.id]]
+    return max(earlier, key=lambda other: state.arrivals[other.id], default=None)
+
+
+def objections_to(proposal: Proposal) -> str:
+    """Return the reasons with which an answer was sent back, a line each; empty if it was not sent back."""
+    if proposal.state is not ProposalState.REJECTED or proposal.broken is not None or _rejections(proposal):
+        return ""
+    ballots = [ballot for ballot in proposal.ballots if ballot.present and ballot.choice in OBJECTIONS]
+    return "\n".join(f"{ballot.voter}: {ballot.reason.strip() or 'gave no reason'}" for ballot in ballots)
+
+
+def why_task_fails(proposal: Proposal) -> str:
+    """Return why the end of an answer fails its task; empty if the task goes on."""
+    if proposal.state is ProposalState.WITHDRAWN:
+        return f"its answer was withdrawn: {proposal.why}"
+    if proposal.state is not ProposalState.REJECTED or objections_to(proposal):
+        return ""
+    sentences = []
+    for ballot in _rejections(proposal):
+        reason = f": {ballot.reason}" if ballot.reason.strip() else ""
+        sentences.append(f"{ballot.voter} has rejected its answer{reason}")
+    return "; ".join(sentences) or f"its answer was rejected: {proposal.why}"
+
+
+def _rejections(proposal: Proposal) -> list[Ballot]:
+    """Return people's rejections. There are none if a person asks for changes, because that always goes back."""
+    ballots = proposal.ballots_of_people
+    if any(ballot.choice is Choice.REQUEST_CHANGES for ballot in ballots):
+        return []
+    return [ballot for ballot in ballots if ballot.choice is Choice.REJECT]
+
+
+def hidden_nodes(state: RunState, name: str) -> tuple[str, ...]:
+    """Return the nodes with `preview=False` among a node and all above it."""
+    return tuple(node for node in (name, *sorted(state.dag.above(name))) if state.dag.nodes[node].hides_result)

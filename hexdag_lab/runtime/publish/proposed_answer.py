@@ -1,0 +1,134 @@
+"""`ProposedAnswer`: what a voter sees of the answer of an agent that computes."""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Callable
+from contextlib import suppress
+from inspect import cleandoc
+from typing import Any
+
+from hexdag_lab.core.base.errors import NotAllowed, NotFinished
+from hexdag_lab.core.base.secrets import masked_words
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.dag.shown_tasks import masked_for_review
+from hexdag_lab.core.dag.tasks import TEXT, is_task
+from hexdag_lab.core.machine.proposals import answer_reviews
+from hexdag_lab.core.machine.proposals.answer_reviews import AnswerReview
+from hexdag_lab.core.machine.proposals.electorate import may_vote
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.core.runs.run import Tried
+from hexdag_lab.core.runs.value import ValueRef
+from hexdag_lab.serialization.preview import NONE, Preview
+
+Read = Callable[[str, int, ValueRef], Any]
+
+
+class ProposedAnswer:
+    """An answer as it is put to the vote: a question, a function, its result and a few words. It is read-only.
+
+    Attributes:
+        node: The name of the task, and of the function.
+        question: The task's text, or the docstring of a node with `agent=`.
+        notes: The node's notes, which the answer has to follow.
+        inputs: The description of the inputs that the agent has got; empty if they are hidden.
+        words: What the agent has said about the result.
+        source: The whole code.
+        number: 1, plus one for each answer that was sent back before it.
+        is_sandboxed: False if the owner has given the agent `sandbox=False`.
+        other_tools: The agent's own tools that it has called. New data does not call them again.
+        hidden: The nodes with `preview=False` among the task and all above it.
+
+    Example:
+        >>> hx.Agent("auditor", vote=lambda context: context.proposal.proposed_answer.result >= 0)
+    """
+
+    def __init__(
+        self,
+        proposal: Proposal,
+        state: RunState,
+        viewer: str | None,
+        read: Read,
+        preview: Callable[[Read, str, Tried], Preview],
+    ) -> None:
+        self._proposal, self._state, self._viewer, self._read, self._preview = proposal, state, viewer, read, preview
+        answer = answer_reviews.answer_in(proposal)
+        version = state.versions[proposal.checked - 1]
+        then = state if version.number == state.version else state._replace(dag=version.dag, nodes=version.nodes)
+        self.node = proposal.node
+        self.question = masked_for_review(_question_of(proposal.changeset.new_specs[self.node]))
+        self.hidden: tuple[str, ...] = ()
+        self.notes: tuple[str, ...] = ()
+        if self.node in then.dag:  # else it was removed while the answer was on its way
+            self.hidden = answer_reviews.hidden_nodes(then, self.node)
+            self.notes = tuple(map(masked_words, then.nodes[self.node].notes.texts))
+        self.inputs = "" if self.hidden else answer.inputs_text
+        self.words = masked_words(answer.words)
+        self.source = answer.source
+        self.number = answer.number
+        self.is_sandboxed = answer.sandbox is not None
+        self.other_tools = answer.other_tools
+
+    @property
+    def _tried(self) -> Tried | None:
+        trial = self._state.trials.get(self._proposal.id)
+        return None if trial is None else trial.nodes.get(self.node)
+
+    @property
+    def has_result(self) -> bool:
+        """False if an input had changed by the time it was proposed. The code then runs after a yes."""
+        return self._tried is not None and self._tried.result is not None
+
+    @property
+    def result(self) -> Any:
+        """What the code has returned. A figure is an `hx.Picture`.
+
+        Raises:
+            NotAllowed: If it is hidden, and the reader is an agent that has no vote on it.
+            NotFinished: If it has no result.
+        """
+        tried, viewer = self._tried, self._viewer
+        if tried is None or tried.result is None:
+            raise NotFinished(f"the answer of {self.node} has no result, because an input has changed since")
+        if self.hidden and viewer is not None and not may_vote(self._state, self._proposal, viewer):
+            text = f"{viewer} may not read the result of {self.node}, because {self.hidden[0]} has preview=False"
+            raise NotAllowed(text, rule="hidden", fix="leave the decision to a person")
+        return self._read(self.node, tried.fence, tried.result)
+
+    @property
+    def preview(self) -> Preview:
+        """The result as screens show it, with its pictures. Its kind is "none" if the result is hidden."""
+        tried = self._tried
+        return NONE if tried is None or self.hidden else self._preview(self._read, self.node, tried)
+
+    @property
+    def review(self) -> AnswerReview:
+        """The vote so far: `approvers`, `objections`, `is_unreviewed`, `is_sent_back` and `why_owner`."""
+        return answer_reviews.review_of(self._state, self._proposal, self._viewer)
+
+    @property
+    def earlier(self) -> ProposedAnswer | None:
+        """The answer that was sent back before this one; None for a first answer."""
+        proposal = answer_reviews.earlier_answer(self._state, self._proposal)
+        if proposal is None:
+            return None
+        return ProposedAnswer(proposal, self._state, self._viewer, self._read, self._preview)
+
+    def __repr__(self) -> str:
+        return f"<ProposedAnswer {self.number} of {self.node}>"
+
+
+def _question_of(spec: NodeSpec) -> str:
+    """A spec from the journal has no function, but it has that function's text."""
+    if is_task(spec):
+        return str(spec.params[TEXT])
+    if spec.fn is not None:
+        return cleandoc(spec.fn.__doc__ or spec.name)
+    for definition in () if spec.source is None else spec.source.definitions:
+        if spec.source is not None and definition.name == spec.source.call:
+            with suppress(SyntaxError):
+                function = ast.parse(definition.text).body[-1]
+                if isinstance(function, ast.FunctionDef | ast.AsyncFunctionDef):
+                    return ast.get_docstring(function) or spec.name
+    return spec.name
