@@ -29,8 +29,8 @@ def rejections_elsewhere(state: RunState, node: str, intent: StepIntent) -> list
 
     Nodes have different inputs, so only the arguments and the injected data count. A person's later yes overrules a
     no once its call may have acted."""
-    steps_by_node = state.steps.voted.get(intent.digest, {})
-    if intent.place.stage or not steps_by_node.keys() - {node}:
+    steps_by_node = state.steps.voted.get(intent.digest)
+    if intent.place.stage or steps_by_node is None:
         return []
     rejections = _equal_steps(state, intent, set(steps_by_node) - {node})
     rejections = [entry for entry in rejections if noes_of_people(state.proposals[entry.request])]
