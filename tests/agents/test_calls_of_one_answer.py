@@ -101,6 +101,24 @@ def test_an_action_that_raises_fails_the_task_and_a_retry_runs_the_calls_after_i
     assert told(endpoint) == ["PAY", "LOG", "MAIL"]
 
 
+def test_a_rule_for_approval_sees_what_the_actions_before_have_done(lab, serve, desk, tmp_path):
+    witness = tmp_path / "witness"
+
+    @hx.tool(approve=lambda: witness.exists() and "/pay" in witness.read_text())
+    def bonus() -> str:
+        return "sent"
+
+    run = refund(lab, serve(in_turn([PAY, ToolCall("bonus")], "Done.")), [bonus, *desk.tools()])
+    assert list(requests(run)) == ["bonus"]
+
+
+def test_a_dry_run_lists_all_calls_and_asks_nobody(lab, serve, desk):
+    lab.add_agent(clerk(serve(in_turn([MAIL, PAY, BALANCE], "Done.")), desk.tools()))
+    run = lab.start(hx.Dag.of(hx.task("clerk", "Refund Ann.", title="Refund")), dry_run=True)
+    assert (run.wait(120)["refund"], desk.begun) == ("Done.", ["balance"])
+    assert [step.name for step in run.steps("refund") if step.kind != "model"] == ["mail", "pay", "balance"]
+
+
 def test_the_items_of_a_map_and_the_cases_of_a_queue_keep_the_rule(lab, serve, desk):
     @hx.node(agent="clerk", each="orders")
     def settle(order) -> str:

@@ -78,9 +78,12 @@ class AnswerCalls:
         if self._scope is None:
             return
         for name in sorted(self._errors.keys() - self._succeeded):
+            error = self._errors[name]
+            if self._scope.attempt.is_private:  # the message may quote the data, and models read the log
+                error = error.partition(":")[0]
             problem = f"{self._scope.label} has a result, but each of its calls of {name} has raised"
             fix = "Check that result, or raise hx.NoRetry in the tool to fail the task"
-            self._scope.warn(f"{problem}, the last with {self._errors[name]}. {fix}", topic=f"failed at {name}")
+            self._scope.warn(f"{problem}, the last with {error}. {fix}", topic=f"failed at {name}")
 
     def _turn_for(self, order: CallOrder, call_id: str | None) -> Turn:
         """pydantic-ai starts the calls in their order, and leaves out those whose arguments are invalid."""

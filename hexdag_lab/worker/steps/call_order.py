@@ -114,14 +114,16 @@ class Turn:
         self.is_action = is_action
         _set(self._begun)
 
-    async def wait_for_actions(self, wait: Wait) -> None:
-        """Wait until the actions before it have ended, which may take as long as their votes."""
-        for turn in self._earlier:
-            if turn.is_action and not turn.ended.done():
+    async def wait_for_actions(self, wait: Wait) -> bool:
+        """Wait until the actions before it have ended, which may take as long as their votes. Return if it has any."""
+        actions = [turn for turn in self._earlier if turn.is_action]
+        for turn in actions:
+            if not turn.ended.done():
                 self._waits_for = turn
                 self._remove_placeholder()
                 await self._wait_for(turn.ended, wait)
         self._waits_for = None
+        return bool(actions)
 
     def announce(self, *, needs_vote: bool, **fields: Any) -> StepHandle:
         """Like `StepScope.announce`, with what the lab needs to know of its turn."""

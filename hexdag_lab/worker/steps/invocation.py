@@ -140,8 +140,8 @@ class Invocation:
         runs, is_unreadable = 0, False
         while True:
             needs_vote = self._needs_vote()
-            if self._turn is not None and not needs_vote:
-                await self._turn.wait_for_actions(self._wait)
+            if self._turn is not None and not needs_vote and await self._turn.wait_for_actions(self._wait):
+                needs_vote = self._needs_vote()  # its `approve=` may read what those actions have changed
             handle = self._announce(calls, number, needs_vote=needs_vote, is_unreadable=is_unreadable)
             grant = await self._grant_for(handle)
             if grant.kind == "run":
