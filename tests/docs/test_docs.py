@@ -31,8 +31,8 @@ MANUAL = sorted((ROOT / "docs").rglob("*.md"))
 RUNNABLE = [ROOT / "README.md", *(page for page in MANUAL if "```python" in page.read_text("utf-8"))]
 #: these take long, as pages go
 LONG = {"check.md", "clusters.md", "quickstart.md", "service.md", "stores.md", "studies.md"}
-#: as `cat docs/*.md docs/judge/*.md | wc -w` counts them
-MAX_MANUAL_WORDS = 82_400
+#: Words, as `wc -w` counts them. The pages of the first week have their own limit, so that others cannot squeeze them.
+MAX_FIRST_WEEK_WORDS, MAX_OTHER_WORDS = 18_167, 67_233
 ARCHITECTURE = ROOT / "docs" / "architecture.md"
 JUDGE_ARCHITECTURE = ROOT / "docs" / "judge" / "architecture.md"
 NAMED = [ARCHITECTURE, JUDGE_ARCHITECTURE, ROOT / "CONTRIBUTING.md", ROOT / "tests" / "README.md"]
@@ -75,9 +75,18 @@ def test_the_map_leads_to_every_page() -> None:
     assert [p for p in pages if p != "index.md" and f"]({p})" not in index] == []
 
 
+def first_week_pages() -> set[str]:
+    index = (ROOT / "docs" / "index.md").read_text("utf-8")
+    section = index.partition("## Your first week")[2].partition("\n## ")[0]
+    return set(re.findall(r"\]\(([\w-]+\.md)\)", section))
+
+
 def test_the_manual_keeps_to_its_limit_of_words() -> None:
-    words = sum(len(page.read_text("utf-8").split()) for page in MANUAL)
-    assert words <= MAX_MANUAL_WORDS, "cut what stands twice, or move a rare rule into a docstring; see docs/writing.md"
+    words = {page.relative_to(ROOT / "docs").as_posix(): len(page.read_text("utf-8").split()) for page in MANUAL}
+    first_week = sum(words[page] for page in first_week_pages())
+    fix = "cut what stands twice, or move a rare rule into a docstring; see docs/writing.md"
+    assert first_week <= MAX_FIRST_WEEK_WORDS, fix
+    assert sum(words.values()) - first_week <= MAX_OTHER_WORDS, fix
 
 
 @pytest.mark.parametrize("page", MANUAL, ids=name)
