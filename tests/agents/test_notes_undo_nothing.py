@@ -1,5 +1,7 @@
 """Once an `LLMAgent` has begun an action, a note neither repeats it nor makes the model forget it."""
 
+import asyncio
+
 import pytest
 
 import hexdag_lab as hx
@@ -154,6 +156,23 @@ def test_a_task_that_fails_in_each_replay_of_its_answer_still_reads_its_note(lab
         run.wait(120)
     run.steer("refund", "Stop")
     assert (run.wait(120)["refund"], desk.begun, told(endpoint)) == ("Stopped.", ["pay"], ["PAY", "note"])
+
+
+@pytest.mark.slow
+@pytest.mark.filterwarnings("ignore:.*is still unknown")
+def test_a_note_for_a_task_that_has_timed_out_in_an_action_asks_whether_that_was_done(lab, serve):
+    @hx.tool
+    async def pay() -> str:
+        await asyncio.Event().wait()
+
+    endpoint = serve(in_turn(PAY, "Stopped."))
+    run = refund(lab, endpoint, [pay], timeout=5)
+    with pytest.raises(hx.RunFailed):
+        run.wait(120)
+    run.steer("refund", "Stop")
+    (question,) = run.wait_for_inbox(120)
+    question.answer("dana", {"it was done": "PAY"})
+    assert (run.wait(120)["refund"], told(endpoint)) == ("Stopped.", ["PAY"])
 
 
 @pytest.mark.slow

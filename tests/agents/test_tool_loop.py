@@ -17,6 +17,10 @@ PRICE = (1000, 1000)  # a thousandth for each token
 
 
 def fail():
+    raise OSError("the line is down")
+
+
+def fail_the_task():
     raise hx.NoRetry("the line is down")
 
 
@@ -65,7 +69,9 @@ def test_an_answer_of_the_fallback_is_replayed_when_the_first_model_is_back(lab,
     is_down = [True]
     first = serve(lambda prompt: Misbehaviour(status=500) if is_down[0] else buyer(prompt))
     second = serve(buyer)
-    run = started(lab, researcher(first, shop(tmp_path, crash=fail), fallback=hx.Endpoint("other", second.url)))
+    run = started(
+        lab, researcher(first, shop(tmp_path, crash=fail_the_task), fallback=hx.Endpoint("other", second.url))
+    )
     with pytest.raises(hx.RunFailed, match="the line is down"):
         run.wait(60)
     is_down[0] = False

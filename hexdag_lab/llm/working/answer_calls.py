@@ -123,7 +123,8 @@ def _would_be_retried(error: Exception, scope: StepScope) -> bool:
     retries_left, retry_on = task.retries_left, task.retry_on
     if task.each is not None:
         failures = 0 if scope.calls is None else scope.calls.failures
-        retries_left, retry_on = task.each.retries - failures, task.each.retry_on
+        retries_left = task.each.retries - failures
+        retry_on = task.each.retry_on
     return retries_left > 0 and not is_final(failure_of(error), retry_on)
 
 

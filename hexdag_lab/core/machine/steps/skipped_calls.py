@@ -124,9 +124,10 @@ def _was_tried(current: ScopePass, key: str) -> bool:
         is_void = entry.state == "raised" and not (entry.may_have_acted or current.counts(entry))
         if answer and entry.asked_by == answer and not is_void:
             return True
-    action, model_call = current.action(key), state.ledger.entries.get(answer)
+    action = current.action(key)
     if action is None:
         return False
+    model_call = state.ledger.entries.get(answer)
     return model_call is None or first_of(state, action).seq < model_call.seq
 
 
