@@ -19,14 +19,13 @@ from hexdag_lab.core.runs.steps import StepOutcome, Wake
 from hexdag_lab.core.runs.worker import WorkerState
 
 from . import announced as announced_steps
-from . import noes
+from . import noes, skipped_calls
 from .evolve_steps import has_ended
 from .kept_answers import keeps_answer
 from .passes import has_caller, restart_ahead
 from .record import StepEntry
 from .replay_rules import RULES, UNCHANGED
 from .replies import ROUTINE
-from .skipped_calls import skip_waiting_calls
 
 _DECISIONS = (ev.ProposalApplied, ev.ProposalRejected, ev.ProposalExpired, ev.ProposalWithdrawn, ev.ProposalSuperseded)
 
@@ -103,7 +102,7 @@ def _restart_noted(step: Step) -> None:
         if not any(entry.pass_id[:2] == (rec.fence, rec.repeats) for entry in waiting):  # it is still replaying
             continue
         if keeps_answer(step.state, node):
-            skip_waiting_calls(step, node)
+            skipped_calls.skip_waiting_calls(step, node)
         elif node not in steps.running.values():  # that action would be left half done
             start_again(step, node, "it was waiting for a person")
             # A no stays, in case the node only replays that call.
