@@ -250,13 +250,18 @@ def _render(value: object, screen: str) -> Any:
     return _load(".views.screens", __name__).render(value, screen)
 
 
+def _import_turn() -> Any:
+    """Loaded at the first lazy import, so that `core.dag` can be used alone."""
+    return import_module(".support.import_turns", __name__).import_turn()
+
+
 def _environment_secrets() -> list[str]:
     secrets: list[str] = _load(".support.environment_secrets", __name__).environment_secrets()
     return secrets
 
 
 _lazy_modules = import_module(".core.base.lazy_modules", __name__)
-_lazy_modules.take_turns_with(import_module(".support.import_turns", __name__).import_turn)
+_lazy_modules.take_turns_with(_import_turn)
 _load = _lazy_modules.load_module
 import_module(".core.base.guarded_parse", __name__)
 import_module(".core.base.moved_modules", __name__)
