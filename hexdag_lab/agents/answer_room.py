@@ -14,15 +14,15 @@ from typing import Literal, NamedTuple
 from hexdag_lab.core.runs.model_calls import Leeway
 from hexdag_lab.worker.reporter.agent_link import AgentLink
 
-from .model_config import ANSWER, SHORT, Mind, ModelQuestion, Server
+from .model_config import ANSWER, SHORT, Mind, ModelQuestion, ModelServer
 from .model_errors import is_about_context
 
 STEP_DOWN = 0.9  #: of a length that the money does not allow, this share is tried next
 USUAL_LIMITS = (16_384, 8192)  #: of models' answers, for a server that does not name its own
 _NUMBER = re.compile(r"(?<![\w.-])\d{3,}(?![\w-])")
 
-_SHORT_CONTEXT: dict[tuple[Server, int], int] = {}  # for a length of answers that a server refuses, one it accepts
-_SERVER_LIMITS: dict[Server, int] = {}  # the longest answer of each model, if that is below an agent's limit
+_SHORT_CONTEXT: dict[tuple[ModelServer, int], int] = {}  # for a length of answers that a server refuses, one it accepts
+_SERVER_LIMITS: dict[ModelServer, int] = {}  # the longest answer of each model, if that is below an agent's limit
 # By run, its start, and agent. A node that has no limits does not ask the lab, which has the same in its journal.
 _CUT_OFF: set[tuple[str, float, str]] = set()
 
@@ -42,7 +42,7 @@ class AnswerRoom:
         cut_at: The room of the answer that was cut off; 0 before that.
     """
 
-    def __init__(self, mind: Mind, question: ModelQuestion, server: Server) -> None:
+    def __init__(self, mind: Mind, question: ModelQuestion, server: ModelServer) -> None:
         self._mind, self._server = mind, server
         spending = question.spending()
         self._agent_in_run = spending.run, spending.started, spending.agent

@@ -174,7 +174,7 @@ class Endpoint:
         return None if self.price is None else price_at(self.price, TokenUsage(*tokens))
 
 
-class Server(NamedTuple):
+class ModelServer(NamedTuple):
     """An endpoint and the address that its requests go to, which a variable such as `OPENAI_BASE_URL` may change."""
 
     endpoint: Endpoint

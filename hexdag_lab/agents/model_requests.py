@@ -55,7 +55,16 @@ from hexdag_lab.worker.surroundings.notices import warn_user
 
 from . import model_errors
 from .answer_room import AnswerRoom
-from .model_config import ContextFull, Endpoint, Mind, MissingExtra, ModelQuestion, NoAnswer, Server, advice_on_name
+from .model_config import (
+    ContextFull,
+    Endpoint,
+    Mind,
+    MissingExtra,
+    ModelQuestion,
+    ModelServer,
+    NoAnswer,
+    advice_on_name,
+)
 from .model_quirks import ServerQuirks, with_answer_as_call, with_portable_form
 from .model_settings import settings_for
 from .prompt_context import tokens_of
@@ -72,7 +81,7 @@ CACHE_WRITE = Fraction(5, 4)  #: the price of a token that is written to a provi
 MAX_RETRIES = 2  #: after an error of the server or a dropped connection, as in the SDKs
 _VARIABLE = re.compile(r"\b[A-Z][A-Z0-9]*(?:_[A-Z0-9]+)+\b")
 _EXTRA = re.compile(r"pydantic-ai-slim\[[\w,-]+\]")
-_QUIRKS: dict[Server, ServerQuirks] = {}
+_QUIRKS: dict[ModelServer, ServerQuirks] = {}
 _SHOWN_RATES: dict[Endpoint, tuple[Fraction, Fraction]] = {}  # of the model that has answered for a deployment
 
 RecordingKey = Callable[[list[ModelMessage]], str]
@@ -198,7 +207,7 @@ class ModelAttempt:
         self.mind, self.question, self.endpoint, self.seconds = mind, question, endpoint, seconds
         self.began = time.monotonic()
         self.tokens, self.cost, self.requests = (0, 0), Fraction(0), 0
-        self.room = AnswerRoom(mind, question, Server(endpoint))  # of the request that is under way
+        self.room = AnswerRoom(mind, question, ModelServer(endpoint))  # of the request that is under way
         self.answer_tokens = mind.answer_tokens  # the length that the latest request allowed
         self.leeway: Leeway = ""  # of the length that is being reserved
         self.was_cut_off = False
@@ -389,7 +398,7 @@ class LimitedModel(WrapperModel):
         self._attempt, self._recording_key = attempt, recording_key
         self._mind, self._endpoint = attempt.mind, attempt.endpoint
         self._cached = cached and attempt.endpoint.url is None  # other servers may refuse the fields
-        self._server = Server(attempt.endpoint, wrapped.base_url)
+        self._server = ModelServer(attempt.endpoint, wrapped.base_url)
         self._quirks = _QUIRKS.get(self._server) or ServerQuirks.foreseen(wrapped, attempt.endpoint)
         self._prompt_tokens = 0  # of the request that is under way, as far as they are known
 

@@ -46,7 +46,7 @@ class NotRecorded(HexdagError):
     """A rehearsal has no answer to a question. The message shows the most similar question and the difference."""
 
 
-class _Row(NamedTuple):
+class _TapeRow(NamedTuple):
     question: str  #: up to release 0.10, with its keys
     answer: bytes
     node: str  #: empty for a vote or a proposal, and up to release 0.10
@@ -93,7 +93,7 @@ class Tape:
         matches = own_rows or matches
         return matches[min(turn, len(matches) - 1)].answer
 
-    def _rows(self) -> list[_Row]:
+    def _rows(self) -> list[_TapeRow]:
         try:
             lines = re.split(r"\r\n?|\n", read_text(self.path))  # `splitlines` also splits inside an answer, at U+2028
         except OSError as error:
@@ -112,7 +112,7 @@ class Tape:
                 raise SchemaError(f"{self.path}, line {number}: not a recording: {error!r}; record it again") from error
             if sha256(answer).hexdigest() != row.get("sha256"):
                 raise SchemaError(f"{self.path}, line {number}: the answer does not match its hash; record it again")
-            rows.append(_Row(question, answer, row.get("node", "")))
+            rows.append(_TapeRow(question, answer, row.get("node", "")))
         return rows
 
     def _nearest(self, question: str, recorded: list[str]) -> str:
@@ -129,7 +129,7 @@ class Tape:
         return f"{text}; {alike}. Asked: {ours!r}. Recorded: {theirs!r}. Record it again"
 
 
-def _rows_for(question: str, rows: list[_Row]) -> tuple[str, list[_Row]]:
+def _rows_for(question: str, rows: list[_TapeRow]) -> tuple[str, list[_TapeRow]]:
     """Return the strictest form of a question that some rows have, and these rows."""
     # The pass without masks tells apart old questions that differ only in a key, and is quicker.
     for mask in (str, _without_keys):

@@ -43,7 +43,7 @@ _descriptions: dict[tuple[str, str], RunInput] = {}  # by name and hash; the nam
 _describing = threading.Lock()  # so that a team loads a large table once, and not once for each agent
 
 
-class RunInputs(Mapping[str, RunInput]):
+class DescribedInputs(Mapping[str, RunInput]):
     """The inputs of a run, each described when it is looked up. `read` returns the value for a name."""
 
     def __init__(self, refs: Mapping[str, ValueRef], read: Callable[[str], Any], *, loads_large: bool = True) -> None:

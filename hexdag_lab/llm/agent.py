@@ -32,7 +32,7 @@ from hexdag_lab.core.votes.agent import Role
 from hexdag_lab.lab import Run
 
 from .asking import GRACE
-from .proposing.drafting import Occasion, draft_change
+from .proposing.drafting import DraftOccasion, draft_change
 from .proposing.occasions import WORD, Proposes, Replies
 from .proposing.prompts import (
     SUGGEST,
@@ -314,7 +314,7 @@ class LLMAgent(Agent):
         focus = tuple(name for name in WORD.findall(words) if name in context.dag.entries)
         by = context.run.state.owner
         line = f"What you are asked for: {words}"
-        occasion = Occasion(SUGGEST, "request", by, words, line, focus)
+        occasion = DraftOccasion(SUGGEST, "request", by, words, line, focus)
         change = await draft_change(self.mind, context, occasion, self.may == "edit")
         return change.with_intent(is_requested=True)
 

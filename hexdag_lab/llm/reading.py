@@ -22,7 +22,7 @@ from hexdag_lab.agents.prompt_context import (
     nearest,
     neighbourhood,
 )
-from hexdag_lab.agents.run_inputs import RunInput, RunInputs
+from hexdag_lab.agents.run_inputs import DescribedInputs, RunInput
 from hexdag_lab.agents.whole_inputs import WholeInputs
 from hexdag_lab.core.base.wording import and_more, natural
 from hexdag_lab.core.dag.code.secrets import masked
@@ -73,7 +73,7 @@ def stages_read(mind: Mind, run: RunView) -> list[str]:
 
 
 async def described_inputs(run: RunView, *, loads_large: bool = False) -> dict[str, RunInput]:
-    inputs = RunInputs(run.state.inputs, partial(read_input, run), loads_large=loads_large)
+    inputs = DescribedInputs(run.state.inputs, partial(read_input, run), loads_large=loads_large)
     if not inputs:
         return {}
     return await asyncio.to_thread(lambda: dict(inputs))  # other agents share this loop, and a table loads slowly

@@ -201,9 +201,9 @@ def test_a_recording_has_only_the_whole_answer(lab, tmp_path):
 
 def test_an_agent_that_an_earlier_release_has_stored_keeps_its_room():
     from hexdag_lab.agents.answer_room import AnswerRoom
-    from hexdag_lab.agents.model_config import ModelQuestion, Server
+    from hexdag_lab.agents.model_config import ModelQuestion, ModelServer
 
     endpoint = Endpoint(GPT)
     question = ModelQuestion("run", "write", "Write.", "?", spending=lambda: Spending(was_cut_off=True))
-    room = AnswerRoom(Mind((endpoint,)), question, Server(endpoint))
+    room = AnswerRoom(Mind((endpoint,)), question, ModelServer(endpoint))
     assert (room.longest, room.may_ask_again(4000)) == (4000, False)

@@ -178,7 +178,7 @@ def test_a_planner_is_told_that_it_cannot_give_a_task_a_secret(lab, serve, step)
     ids=["text", "nested", "array", "key", "large", "column", "object", "nested object"],
 )
 def test_only_data_without_secrets_is_for_tasks(value, withheld):
-    described = run_inputs.RunInputs({"given": encode(value)}, lambda name: value)["given"]
+    described = run_inputs.DescribedInputs({"given": encode(value)}, lambda name: value)["given"]
     assert described.withheld.partition(",")[0] == withheld
 
 
@@ -187,7 +187,7 @@ def test_a_large_table_is_loaded_once_and_described_by_all_its_columns_without_a
     ref, reads = encode(table), []
     assert ref.size > run_inputs.MAX_SMALL
     for _ in range(2):
-        inputs = run_inputs.RunInputs({"wide": ref}, lambda name: reads.append(name) or table)
+        inputs = run_inputs.DescribedInputs({"wide": ref}, lambda name: reads.append(name) or table)
         (text,) = run_inputs.inputs_text(inputs, values=True)
     assert reads == ["wide"]
     assert "20,000 x 50" in text

@@ -67,7 +67,7 @@ _log = logging.getLogger(__name__)
 MAX_OPERATIONS_IN_PLAN = 50  #: of a larger catalog, a planner sees those that match its goal best
 
 
-class Occasion(NamedTuple):
+class DraftOccasion(NamedTuple):
     """The reason for asking a model for a change.
 
     about  the subject of the call in the journal;  by  the agent that would propose the change
@@ -83,7 +83,7 @@ class Occasion(NamedTuple):
     turn: AgentTurn | None = None
 
 
-async def draft_change(mind: Mind, context: Context, occasion: Occasion, edits: bool) -> Changeset:
+async def draft_change(mind: Mind, context: Context, occasion: DraftOccasion, edits: bool) -> Changeset:
     """A model's change of the head version; empty if it has none."""
     state, asked = context.run.state, _feedback(context)
     goal = goal_text(mind, state.discussion.goal)
@@ -173,7 +173,7 @@ async def draft_change(mind: Mind, context: Context, occasion: Occasion, edits: 
     return change if form is WordsAnswer else change.because(change.reason, title=answer.title or "")
 
 
-def _operations_for(mind: Mind, context: Context, occasion: Occasion) -> tuple[Operation, ...]:
+def _operations_for(mind: Mind, context: Context, occasion: DraftOccasion) -> tuple[Operation, ...]:
     """The operations that match an occasion best, and those of a proposal that is revised."""
     state, catalog = context.run.state, context.catalog
     words = " ".join([state.discussion.goal, mind.goal, occasion.text, _feedback(context), *occasion.focus])

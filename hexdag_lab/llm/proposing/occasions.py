@@ -42,7 +42,7 @@ from hexdag_lab.llm.reading import (
 from hexdag_lab.runtime.agents.agent_runner import Context
 from hexdag_lab.runtime.agents.watcher import Watcher
 
-from .drafting import Occasion, draft_change, has_takers, most_steps, steps_in_form
+from .drafting import DraftOccasion, draft_change, has_takers, most_steps, steps_in_form
 from .prompts import (
     PLAN,
     PROPOSE,
@@ -72,7 +72,7 @@ class Proposes(Watcher):
         nodes = [each.stage if isinstance(each, CaseEnded) else each.node for each in events]
         focus = with_shared_dependents(context.run.state.dag, filter(None, nodes))
         line = "What has just happened: " + "\n".join(framed(sentence(each), "the lab") for each in events)
-        occasion = Occasion(PROPOSE, str(nodes[-1] or last.kind), context.agent, sentence(last), line, focus)
+        occasion = DraftOccasion(PROPOSE, str(nodes[-1] or last.kind), context.agent, sentence(last), line, focus)
         change = await draft_change(self.mind, context, occasion, self.edits)
         return None if change.empty else change.because(change.reason, _revised(context, last, change))
 
@@ -143,7 +143,7 @@ class Replies:
             focus += [*own.changeset.touches, *(up for up, _ in own.changeset.edges)]
         instructions = PLAN if self.mind.plans else PROPOSE
         nodes = tuple(name for name in dict.fromkeys(focus) if name in state.nodes)
-        occasion = Occasion(instructions, turn.node or turn.occasion, context.agent, text, line, nodes, turn)
+        occasion = DraftOccasion(instructions, turn.node or turn.occasion, context.agent, text, line, nodes, turn)
         try:
             return await draft_change(self.mind, context, occasion, self.edits)
         except NotRecorded:

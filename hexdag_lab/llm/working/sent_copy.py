@@ -38,7 +38,7 @@ MAX_NAMED = 3  #: results in an error
 #: what servers answer to an image that they do not take, often without saying why
 _REFUSALS = (400, 415, 422)
 
-Send = Callable[[list[ModelMessage]], Awaitable[ModelResponse]]
+SendRequest = Callable[[list[ModelMessage]], Awaitable[ModelResponse]]
 
 
 class _Passage(NamedTuple):
@@ -74,7 +74,7 @@ class SentCopy:
         self._blind: set[Endpoint] = set()  # those that refuse images
         self.has_changed_history = False
 
-    async def send(self, messages: list[ModelMessage], attempt: ModelAttempt, send: Send) -> ModelResponse:
+    async def send(self, messages: list[ModelMessage], attempt: ModelAttempt, send: SendRequest) -> ModelResponse:
         """Send the copy of a conversation, and once more without its pictures if the server refuses those."""
         if any(map(_is_empty_answer, messages)):
             # OpenAI refuses thoughts that nothing follows. And pydantic-ai's feedback changes the instructions.

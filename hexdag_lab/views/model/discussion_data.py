@@ -2,7 +2,7 @@
 
 from typing_extensions import TypedDict
 
-from .boxes.data import Picture
+from .boxes.data import GraphPicture
 
 
 class RevisionData(TypedDict):
@@ -11,7 +11,7 @@ class RevisionData(TypedDict):
     proposal: str
     since: str
     changes: list[str]
-    picture: Picture | None
+    picture: GraphPicture | None
 
 
 class PostData(TypedDict):

@@ -16,7 +16,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.items import ItemRecord
 from hexdag_lab.core.runs.run import NodeRecord, NodeState
 
-from .boxes.data import CODES, ChangeMark, Picture
+from .boxes.data import CODES, ChangeMark, GraphPicture
 from .boxes.pictures import run_picture, with_states
 from .letters import letter_of, number_of
 from .queue_panel import stage_counts, with_stage_states
@@ -28,7 +28,7 @@ class Stream:
     def __init__(self) -> None:
         self._seq = 0
         self._selected = ""  # the proposal that is drawn even if it clashes
-        self._picture: Picture | None = None
+        self._picture: GraphPicture | None = None
         self._drawn_from: tuple[object, ...] = ()
         self._number: dict[str, int] = {}
         self._maps: dict[int, str] = {}

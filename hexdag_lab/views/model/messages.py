@@ -9,7 +9,7 @@ from typing import Any, Literal, NotRequired
 
 from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
 
-from .boxes.data import Picture
+from .boxes.data import GraphPicture
 from .call_data import CallPages, CallsUnderWay, CallTextData
 from .conversation_data import ComparedCaseData, ConversationAsked, ConversationData, LanesData, TurnData
 from .discussion_data import DiscussionData
@@ -529,7 +529,7 @@ class GraphHead(TypedDict):
     stages: NotRequired[dict[str, list[str]]]  # of a queue: the counts of cases, and of failed ones, in words
 
 
-class GraphMessage(Picture):
+class GraphMessage(GraphPicture):
     """The whole graph."""
 
     t: Literal["graph"]

@@ -5,7 +5,7 @@ from typing import Literal, NotRequired
 
 from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
 
-from .boxes.data import Picture
+from .boxes.data import GraphPicture
 from .file_data import FileVersionRow
 from .review_data import DiffData, Tone
 
@@ -117,7 +117,7 @@ class VersionPair(TypedDict):
     """Two versions, and what differs between them."""
 
     sides: list[VersionSide]
-    picture: Picture | None  # None if their graphs are the same
+    picture: GraphPicture | None  # None if their graphs are the same
     cost: str  # how the dollars of one pass change; empty if that is not known
 
 
@@ -155,7 +155,7 @@ class DraftContent(TypedDict):
     summary: str
     conflicts: list[DraftConflict]
     copies: TableData
-    picture: Picture | None
+    picture: GraphPicture | None
     changes: TableData
 
 

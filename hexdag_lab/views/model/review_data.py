@@ -9,7 +9,7 @@ from typing_extensions import TypedDict  # pydantic does not read that of Python
 from hexdag_lab.core.machine.explain.alert import Alert
 from hexdag_lab.core.machine.explain.case_report import CaseReport
 
-from .boxes.data import Picture
+from .boxes.data import GraphPicture
 from .item_data import ChangedActions, ChangedItems
 from .tool_data import ToolCallsData
 
@@ -453,7 +453,7 @@ class CardData(Card):
     calls: NotRequired[ToolCallsData]  # if it is for calls of a tool, all that is drawn
     live: NotRequired[bool]
     receipt: NotRequired[str]
-    picture: NotRequired[Picture | None]  # where no graph stands beside the card
+    picture: NotRequired[GraphPicture | None]  # where no graph stands beside the card
 
 
 class StepData(TypedDict):
@@ -532,7 +532,7 @@ class ReviewData(TypedDict):
     notes: Sequence[NoteData]
     thread: Sequence[RemarkData]
     rivals: Sequence[RivalData]
-    picture: Picture | None
+    picture: GraphPicture | None
     next: str
     markdown: tuple[str, str]
     may_request_review: bool

@@ -20,7 +20,7 @@ from hexdag_lab.core.machine.studies.opening import prompts_of
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.lab.pull.preview import diff_on_screen, file_stamp
 
-from .boxes.data import Picture
+from .boxes.data import GraphPicture
 from .boxes.pictures import proposal_picture
 from .review_data import DiffData, WordedStepData
 
@@ -104,10 +104,10 @@ def review(state: RunState, proposal: Proposal) -> Review:
     return found
 
 
-def card_picture(state: RunState, proposal: Proposal) -> Picture | None:
+def card_picture(state: RunState, proposal: Proposal) -> GraphPicture | None:
     """The picture of an open proposal, for a list of many."""
     key = "picture", origin(state), proposal.id, proposal.changeset.digest, state.version
-    pictures: tuple[Picture | None] = _once(key, lambda: (proposal_picture(state, proposal),))
+    pictures: tuple[GraphPicture | None] = _once(key, lambda: (proposal_picture(state, proposal),))
     return pictures[0]
 
 

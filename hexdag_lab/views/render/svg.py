@@ -27,7 +27,7 @@ from hexdag_lab.views.model.boxes.data import (
     BoxTable,
     ChangeMark,
     Chip,
-    Picture,
+    GraphPicture,
 )
 from hexdag_lab.views.model.boxes.grouping import nodes_in
 from hexdag_lab.views.model.boxes.pictures import dag_picture, first_waves_picture, run_picture
@@ -89,17 +89,17 @@ def dag_svg(dag: Dag) -> str:
     return picture_svg(picture, f"{counted(len(dag), 'node')} in {counted(len(dag.waves), 'wave')}")
 
 
-def change_svg(picture: Picture | None, title: str) -> str:
+def change_svg(picture: GraphPicture | None, title: str) -> str:
     """Draw a change as SVG. Empty if there is nothing to draw, or too much."""
     return "" if picture is None or _is_too_large(picture) else picture_svg(picture, title)
 
 
-def _is_too_large(picture: Picture) -> bool:
+def _is_too_large(picture: GraphPicture) -> bool:
     return sum(len(box["chips"]) for box in picture["boxes"]) > MAX_CHIPS
 
 
 def picture_svg(
-    picture: Picture,
+    picture: GraphPicture,
     title: str,
     *,
     facts: Mapping[str, str] | None = None,
@@ -126,7 +126,7 @@ def picture_svg(
 class _Sheet:
     """Places each box below the earlier boxes of its waves, as static/graph/layout.ts does."""
 
-    def __init__(self, picture: Picture, facts: Mapping[str, str], stale: Collection[str]) -> None:
+    def __init__(self, picture: GraphPicture, facts: Mapping[str, str], stale: Collection[str]) -> None:
         self._picture = picture
         self._facts = facts
         marks = picture["marks"]

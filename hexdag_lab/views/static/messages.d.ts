@@ -890,12 +890,12 @@ export interface RevisionData {
   proposal: string;
   since: string;
   changes: string[];
-  picture: Picture | null;
+  picture: GraphPicture | null;
 }
 /**
  * Each node is in exactly one chip or cell. A box stands below the boxes before it, where they share a wave.
  */
-export interface Picture {
+export interface GraphPicture {
   names: string[];
   titles: [number, string][];
   codes: number[];
@@ -1410,7 +1410,7 @@ export interface DraftContent {
   summary: string;
   conflicts: DraftConflict[];
   copies: TableData;
-  picture: Picture | null;
+  picture: GraphPicture | null;
   changes: TableData;
 }
 /**
@@ -1494,7 +1494,7 @@ export interface ReviewData {
   notes: NoteData[];
   thread: RemarkData[];
   rivals: RivalData[];
-  picture: Picture | null;
+  picture: GraphPicture | null;
   next: string;
   /**
    * @minItems 2
@@ -1596,7 +1596,7 @@ export interface CardData {
   calls?: ToolCallsData;
   live?: boolean;
   receipt?: string;
-  picture?: Picture | null;
+  picture?: GraphPicture | null;
 }
 /**
  * A headline with its details, as plain text.

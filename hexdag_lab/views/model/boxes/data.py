@@ -1,4 +1,4 @@
-"""A picture of a graph as plain data. A node is its position in `Picture.names`."""
+"""A picture of a graph as plain data. A node is its position in `GraphPicture.names`."""
 
 # No `from __future__ import annotations`: TypedDict does not see `NotRequired` in a string.
 from enum import IntEnum
@@ -66,7 +66,7 @@ class Box(TypedDict):
     head: NotRequired[BoxHead]
 
 
-class Picture(TypedDict):
+class GraphPicture(TypedDict):
     """Each node is in exactly one chip or cell. A box stands below the boxes before it, where they share a wave."""
 
     names: list[str]  # two rival proposals may add the same name
@@ -81,3 +81,6 @@ class Picture(TypedDict):
     links: list[tuple[int, int, int]]  # the edges that are always drawn, with their marks
     letters: list[tuple[int, str]]  # the proposals that would change or remove a node
     clashes: list[BoxHead]  # the proposals that are left out, because their edges would run backwards
+
+
+Picture = GraphPicture  # its name until 0.10

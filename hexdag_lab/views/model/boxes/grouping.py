@@ -9,7 +9,7 @@ from hexdag_lab.core.base.wording import counted, listed
 from hexdag_lab.core.dag.tasks import TaskInWords, is_task, task_of
 from hexdag_lab.views.model import wording
 
-from .data import NO_NODE, NO_STATE, Box, ChangeMark, Chip, Picture
+from .data import NO_NODE, NO_STATE, Box, ChangeMark, Chip, GraphPicture
 from .drawing import Drawing, DrawnNode
 from .origins import MAX_TITLE, Origin, kind_of
 from .tables import find_table
@@ -22,7 +22,7 @@ NOT_CHANGED = (ChangeMark.NONE, ChangeMark.ADDED, ChangeMark.WOULD_ADD)
 
 
 @in_bulk
-def picture_of(drawing: Drawing, shown: Collection[str] | None = None) -> Picture:
+def picture_of(drawing: Drawing, shown: Collection[str] | None = None) -> GraphPicture:
     """Return the picture of a drawing, without states. Nodes that are not `shown` are counted in two stacks."""
     ids = sorted(drawing.nodes, key=lambda id_: _position(drawing.nodes[id_]))
     numbers = {id_: number for number, id_ in enumerate(ids)}
@@ -39,7 +39,7 @@ def picture_of(drawing: Drawing, shown: Collection[str] | None = None) -> Pictur
     boxes = _boxes(members, nodes, ups) + context
     # Only a stack of nodes that are not shown can stand after a node that it feeds.
     edges = {(up, down): mark for (up, down), mark in sorted(edges.items()) if columns[up] < columns[down]}
-    return Picture(
+    return GraphPicture(
         names=[node.spec.name for node in nodes],
         titles=[(number, _title(task)) for number, node in enumerate(nodes) if (task := task_of(node.spec))],
         codes=[NO_STATE] * len(nodes),

@@ -14,7 +14,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.views.model.letters import number_of
 
-from .data import CODES, NO_STATE, ChangeMark, Picture
+from .data import CODES, NO_STATE, ChangeMark, GraphPicture
 from .drawing import Drawing
 from .grouping import picture_of
 from .origins import Origin, first_sources, proposal_origin, sources_in, sources_of
@@ -24,7 +24,7 @@ MAX_NEIGHBOURS = 8  #: unchanged nodes beside a change in a larger graph
 
 
 @in_bulk
-def run_picture(state: RunState, selected: str = "") -> Picture:
+def run_picture(state: RunState, selected: str = "") -> GraphPicture:
     """Return the latest version with all open proposals. The `selected` one is drawn even if it clashes."""
     drawing = Drawing(state.dag, sources_in(state, state.version))
     proposals = (proposal for proposal in state.open_proposals() if proposal.changes_graph)
@@ -33,12 +33,12 @@ def run_picture(state: RunState, selected: str = "") -> Picture:
     return with_states(picture_of(drawing), state)
 
 
-def dag_picture(dag: Dag) -> Picture:
+def dag_picture(dag: Dag) -> GraphPicture:
     """Return a graph that has no run."""
     return picture_of(Drawing(dag, first_sources(dag)))
 
 
-def first_waves_picture(state: RunState | None, dag: Dag, max_nodes: int) -> Picture:
+def first_waves_picture(state: RunState | None, dag: Dag, max_nodes: int) -> GraphPicture:
     """Return the first nodes of a graph that is too large for a static picture, and count the others."""
     sources = first_sources(dag) if state is None else sources_in(state, state.version)
     names = [name for wave in dag.waves for name in wave]
@@ -46,7 +46,7 @@ def first_waves_picture(state: RunState | None, dag: Dag, max_nodes: int) -> Pic
     return picture if state is None else with_states(picture, state)
 
 
-def proposal_picture(state: RunState, proposal: Proposal, rivals: Iterable[Proposal] = ()) -> Picture | None:
+def proposal_picture(state: RunState, proposal: Proposal, rivals: Iterable[Proposal] = ()) -> GraphPicture | None:
     """Return what a proposal does, beside its open rivals. None if there is nothing worth drawing."""
     changeset = proposal.changeset
     if not proposal.changes_graph:
@@ -70,7 +70,7 @@ def proposal_picture(state: RunState, proposal: Proposal, rivals: Iterable[Propo
     return picture_of(drawing, _around_changes(drawing))
 
 
-def versions_picture(state: RunState, old: int, new: int, *, reruns: Collection[str] = ()) -> Picture | None:
+def versions_picture(state: RunState, old: int, new: int, *, reruns: Collection[str] = ()) -> GraphPicture | None:
     """Return what differs between two versions of a run, in the boxes that brought it. None if nothing does."""
     before, after = state.versions[old - 1].dag, state.versions[new - 1].dag
     drawing = Drawing(before, sources_in(state, old))
@@ -78,7 +78,7 @@ def versions_picture(state: RunState, old: int, new: int, *, reruns: Collection[
     return picture_of(drawing, _around_changes(drawing)) if _marked(drawing) else None
 
 
-def diff_picture(old: Dag, new: Dag, *, reruns: Collection[str] = ()) -> Picture | None:
+def diff_picture(old: Dag, new: Dag, *, reruns: Collection[str] = ()) -> GraphPicture | None:
     """Return what differs between two graphs. None if nothing does."""
     change = diff(old, new)
     drawing = Drawing(old, first_sources(old))
@@ -86,7 +86,7 @@ def diff_picture(old: Dag, new: Dag, *, reruns: Collection[str] = ()) -> Picture
     return picture_of(drawing, _around_changes(drawing)) if _marked(drawing) else None
 
 
-def with_states(picture: Picture, state: RunState) -> Picture:
+def with_states(picture: GraphPicture, state: RunState) -> GraphPicture:
     """Return a picture with the states that its nodes have in a run."""
     records = dict(state.nodes.items())
     codes = [

@@ -2,7 +2,7 @@
 
 import type { RefObject } from "preact";
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
-import type { Chip, Picture } from "../messages.d.ts";
+import type { Chip, GraphPicture } from "../messages.d.ts";
 import { useSize } from "../review/hooks.ts";
 import { BoxView, type Stage } from "./boxes.tsx";
 import { type Content, contentOf, headWidth, type Wishes } from "./content.ts";
@@ -37,7 +37,7 @@ export type GraphProps = {
 };
 
 /** The picture of a change, which does not follow a run. */
-export function ChangeGraph({ picture, leftOut }: { picture: Picture } & Pick<GraphProps, "leftOut">) {
+export function ChangeGraph({ picture, leftOut }: { picture: GraphPicture } & Pick<GraphProps, "leftOut">) {
   const scene = useMemo(() => new Scene(picture), [picture]);
   const [node, setNode] = useState("");
   const [query, setQuery] = useState<string>();

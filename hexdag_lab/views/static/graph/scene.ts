@@ -1,6 +1,6 @@
 // A picture from views/model/boxes, with what its nodes are doing now. A change costs the same in a graph of any size.
 
-import type { Box, Chip, DeltaMessage, GraphMessage, LabelsMessage, Picture } from "../messages.d.ts";
+import type { Box, Chip, DeltaMessage, GraphMessage, LabelsMessage, GraphPicture } from "../messages.d.ts";
 import { BY_URGENCY, MARKS, type Shape, STATES, WOULD_ADD } from "./states.tsx";
 
 type Progress = { done: number; failed: number; total: number };
@@ -30,7 +30,7 @@ export class Scene {
   private held = new Map<string, string>();
   private stages = new Map<string, string[]>();
 
-  constructor(readonly picture: Picture & Partial<GraphMessage>) {
+  constructor(readonly picture: GraphPicture & Partial<GraphMessage>) {
     this.codes = [...picture.codes];
     this.seconds = [...(picture.seconds ?? [])];
     this.titles = new Map(picture.titles);

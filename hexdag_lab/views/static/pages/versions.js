@@ -3,7 +3,7 @@
 import { html } from "htm/preact";
 import { ChangeGraph } from "../graph/graph.tsx";
 
-/** @typedef {import("../messages.d.ts").Picture} Picture */
+/** @typedef {import("../messages.d.ts").GraphPicture} Picture */
 /** @typedef {{ sides: { number: number, about: string }[], picture: Picture | null, cost: string }} VersionPair */
 
 /** @param {{ text: string }} props */
