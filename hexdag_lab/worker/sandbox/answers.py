@@ -9,9 +9,9 @@ from typing import Any, get_type_hints
 from pydantic import ConfigDict, PydanticUserError, TypeAdapter, ValidationError
 
 from hexdag_lab.core.base.errors import NoRetry, SchemaError
-from hexdag_lab.core.dag.code.proposed_text.answer_function import parameters_in
-from hexdag_lab.core.dag.code.secrets import masked
-from hexdag_lab.core.dag.tasks import TEXT, do_task
+from hexdag_lab.core.dag.code.proposed_text.answer_function import parameters_in, python_name
+from hexdag_lab.core.dag.tasks import do_task
+from hexdag_lab.worker.code_inputs import holds_secret, variable_names
 from hexdag_lab.worker.context import RunContext, context
 from hexdag_lab.worker.services import current_services
 
@@ -34,16 +34,14 @@ def run_answer(inputs: dict[str, Any]) -> Any:
 
 def inputs_for_code(ctx: RunContext, inputs: Mapping[str, Any]) -> dict[str, Any]:
     """Return the inputs that an agent's code gets: all but a task's own text, and those that hold a secret."""
-    values = dict(inputs)
-    if ctx.asked is do_task:
-        del values[TEXT]
-    return {name: value for name, value in values.items() if masked(name, value) is value}
+    variables = variable_names(inputs, is_task=ctx.asked is do_task)
+    return {variable: inputs[name] for name, variable in variables.items() if not holds_secret(name, inputs[name])}
 
 
 def call_answer(ctx: RunContext, scratch: Scratch, source: str) -> Outcome:
     """Call an answer's function in the sandbox. Its value has to fit the node's return annotation."""
     parameters = tuple(parameter.name for parameter in parameters_in(source, ctx.node))
-    outcome = scratch.call_function(source, ctx.node, parameters)
+    outcome = scratch.call_function(source, python_name(ctx.node), parameters)
     if outcome.error:
         return outcome
     try:
