@@ -56,6 +56,7 @@ class Answer:
         number: 1, plus one for each answer that was sent back since the agent was asked.
         other_tools: The agent's own tools that it has called. New data does not call them again.
         actions: The actions that the agent has taken for this node, a line each, in case it is asked again.
+        reads_no_input: Whether the node has inputs, and the agent's function reads none, so new data changes nothing.
     """
 
     source: str
@@ -70,6 +71,7 @@ class Answer:
     number: int = 1
     other_tools: tuple[str, ...] = ()
     actions: tuple[str, ...] = ()
+    reads_no_input: bool = False
 
     def is_for(self, question: str, notes: Iterable[str]) -> bool:
         """Whether it answers the question with this digest, and follows these notes."""
@@ -88,7 +90,7 @@ class Answer:
 
     def with_source(self, source: str) -> Answer:
         """Return it with a person's edit of the code."""
-        return replace(self, source=source)
+        return replace(self, source=source, reads_no_input=False)
 
     def identity(self) -> bytes:
         """The canonical bytes that the digest of its node covers."""
