@@ -28,7 +28,7 @@ from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.shown_tasks import shown_params
 from hexdag_lab.core.dag.structure.entry import existing_nodes
-from hexdag_lab.core.dag.tasks import run_inputs_of, task_of
+from hexdag_lab.core.dag.tasks import is_task, run_inputs_of, task_of
 from hexdag_lab.core.machine.explain.alert import Alert
 from hexdag_lab.core.machine.explain.diffs import proposal_diff
 from hexdag_lab.core.machine.explain.dry_runs import marked
@@ -267,6 +267,10 @@ def _around(dag: Dag, focus: Iterable[str], depth: int | None) -> Iterator[str]:
                 todo.append((near, far + 1))
 
 
+ANSWERED_NODE = "answered with code: a rerun only runs the same code"
+ANSWERED_TASK = f"{ANSWERED_NODE}; to have its agent change that, give its parameter task a new text"
+
+
 def node_line(state: RunState, name: str) -> str:
     """A node in a line: its state, its call, what it comes after, and what comes after it."""
     entry, rec = state.dag.entries[name], state.nodes[name]
@@ -276,6 +280,8 @@ def node_line(state: RunState, name: str) -> str:
     line += f" ({rec.items.summary})" if rec.items.total is not None else ""
     line += f" <- {_names(ups)}" if ups else ""
     line += f" -> {_names(downs)}" if downs else ""
+    if entry.spec.answer is not None:
+        line += f" ({ANSWERED_TASK if is_task(entry.spec) else ANSWERED_NODE})"
     return line
 
 

@@ -307,7 +307,7 @@ def warn_of_outdated(view: RunView, names: Iterable[str]) -> None:
     text = f"{listed(outdated_nodes)} {verb} outdated ({why})"
     if any(name not in view.behind for name in causes):  # a rerun only helps if some cause is a stale result
         text += f". {run_variable(view.state.run)}.run_stale() reruns the outdated nodes"
-    _warn_each_time(StaleWarning(safe(text)))
+    warn_each_time(StaleWarning(safe(text)))
 
 
 def _outdated_among(view: RunView, names: list[str]) -> list[str]:
@@ -332,7 +332,7 @@ def warn_user(text: str, category: type[Warning]) -> None:
     warnings.warn(text, category, stacklevel=level)
 
 
-def _warn_each_time(warning: StaleWarning) -> None:
+def warn_each_time(warning: StaleWarning) -> None:
     """Show a warning each time, unless a filter names it or makes it an error.
 
     Many notebooks ignore all warnings to silence their libraries, and Python's default shows one only once for each

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Literal, Self, Unpack
 from hexdag_lab.agents import Agent, name_of
 from hexdag_lab.core.base import screens
 from hexdag_lab.core.base.encoding import composed
-from hexdag_lab.core.base.errors import DagError, Refused, SchemaError, StaleWarning, UnknownNode
+from hexdag_lab.core.base.errors import DagError, Refused, SchemaError, UnknownNode
 from hexdag_lab.core.base.safe_text import safe
 from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.wording import first_few
@@ -41,7 +41,8 @@ from hexdag_lab.core.dag.options import Amount, exact
 from hexdag_lab.core.dag.structure.entry import existing_nodes
 from hexdag_lab.core.dag.tasks import is_task, task_of
 from hexdag_lab.core.machine import messages as ms
-from hexdag_lab.core.machine.answers import why_words_are_stale
+from hexdag_lab.core.machine.answers import computes, run_inputs_for, takes_all_inputs
+from hexdag_lab.core.machine.discussion import follow_ups
 from hexdag_lab.core.machine.events import AnyEvent, ResultsPruned, VersionCommitted
 from hexdag_lab.core.machine.evolve import replayed
 from hexdag_lab.core.machine.execution import pruning
@@ -81,6 +82,7 @@ from hexdag_lab.serialization import preview as previewing
 from hexdag_lab.worker.calls import as_model
 from hexdag_lab.worker.source import SourceText
 
+from . import answers as answer_api
 from . import file_check, runs, source_change
 from . import file_support as file_hooks
 from . import inbox as inbox_api
@@ -277,7 +279,8 @@ class Run:
             >>> for step in run.steps("solve", item=3):
             ...     print(step.kind, step.name, step.arguments, step.result)
         """
-        return self.view.steps(node_name(node), item=item)
+        name = node_name(node)
+        return answer_api.view_with_conversation(self._connection, self.view, name).steps(name, item=item)
 
     def conversation(self, node: NodeRef, item: Any = None) -> conversation_view.RecordedConversation:
         """Return the `steps` of a node or an item as one conversation, in which each message stands once.
@@ -293,7 +296,9 @@ class Run:
         Example:
             >>> print(run.conversation("solve", item=3))
         """
-        return conversation_reader.ConversationReader(node_name(node)).read(self.view, item)
+        name = node_name(node)
+        view = answer_api.view_with_conversation(self._connection, self.view, name)
+        return conversation_reader.ConversationReader(name).read(view, item)
 
     @property
     def actions(self) -> list[RecordedStep]:
@@ -442,15 +447,28 @@ class Run:
     def explanation(self, node: NodeRef) -> str:
         """Return the words with which an agent that computes has answered a node.
 
-        If they were written for other inputs, other code or another result, a `StaleWarning` says so.
+        New data runs only the answer's code. So if the words were written for other inputs, other code or another
+        result, a `StaleWarning` says so, and how to get new ones. In a cell of a followed notebook, this waits for the
+        node.
+
+        Args:
+            node: The node's name or function.
+
+        Returns:
+            The words. If an agent has answered in words alone, they are also the node's result.
+
+        Raises:
+            NotFinished: If the node has no result.
+            Refused: If no agent has answered the node in words.
+            UnknownNode: If there is no such node.
+
+        Example:
+            >>> print(run.explanation("answer"))
         """
-        value, name = self.result(node), self._known(node)
-        answer = self.dag.nodes[name].answer
-        if answer is None:
-            return str(value)
-        if why := why_words_are_stale(self.state, name):
-            warnings.warn(f"the words of {name} were written for {why}", StaleWarning, stacklevel=2)
-        return answer.words
+        name = self._known(node)
+        result = self.result(name)
+        self._connection.keep_results_of(self.id)  # only a stored input has the digest that tells whether it is equal
+        return answer_api.words_of(self.state, name, result)
 
     def results(self) -> dict[str, Any]:
         """Return the results so far, by node. If some are outdated, a `StaleWarning` says why."""
@@ -771,7 +789,8 @@ class Run:
         """Propose code as text, for a node or a new node.
 
         The card shows the text as a diff. If an agent proposes it, a person has to vote for it under every policy. The
-        node keeps its options, parameters and edges.
+        node keeps its options, parameters and edges. The code of an answer stays in its sandbox, and so has to bring
+        its own imports and helpers.
 
         Args:
             node: The node's name or function.
@@ -1295,6 +1314,10 @@ class Run:
 
         If the agent has a proposal open, its new one replaces that. Its nodes do not read the message: see `steer`.
 
+        For an agent that computes and does not plan, the message is a follow-up: you propose a task with these words,
+        after its latest answer and with that answer's inputs. If it has no answer yet, the task comes after its first
+        unfinished one, or else gets all inputs of the run.
+
         Args:
             agent: An `LLMAgent`, or an agent with a `reply` function.
             text: The message.
@@ -1310,16 +1333,20 @@ class Run:
         Example:
             >>> run.tell("planner", "Also cover Daikin").wait()
         """
+        way = how_to_steer(self.state, name_of(agent))  # a follow-up adds a node that has not finished
         turn = self._tell(agent, text, by, via)
-        if way := how_to_steer(self.state, name_of(agent)):
+        if way:
             warn_user(f"{name_of(agent)} will answer this message, but its nodes do not read it; {way}", UserWarning)
         return turn
 
     def _tell(self, agent: Agent | str, text: str, by: Agent | str | None, via: str) -> turn_api.TurnHandle:
         """`tell` without Python's warning, for screens, which offer a note in their own way."""
-        return turn_api.tell(
-            self._connection, self.id, name_of(agent), text, name_of(by or self._connection.owner), via
-        )
+        state, receiver, sender = self.state, name_of(agent), name_of(by or self._connection.owner)
+        if not follow_ups.is_follow_up(state, receiver, text, sender):
+            return turn_api.tell(self._connection, self.id, receiver, text, sender, via)
+        change = Changeset.on(state.dag).add_node(follow_ups.follow_up_task(state, receiver, text))
+        proposal = self.propose(change, by=sender, reason=f"a follow-up for {receiver}")
+        return turn_api.FollowUpHandle(self._connection, self.id, proposal.id, receiver, text)
 
     def pause(self, by: Agent | str | None = None) -> None:
         """Start no more nodes until `resume`. Running nodes finish.
@@ -1391,6 +1418,7 @@ class Run:
         *,
         version: int | None = None,
         change: Changeset | Dag | NodeLike | None = None,
+        inputs: Mapping[str, Any] | None = None,
     ) -> Run:
         """Start a new run with this run's graph, inputs and finished results.
 
@@ -1402,12 +1430,18 @@ class Run:
             run_id: The new run's name. Defaults to the next free "run-N".
             version: Start from the graph and the results of this version.
             change: A changeset, a graph, or a function with new code. It is applied before any node starts.
+            inputs: New values for some of the run's inputs. The nodes below them run again, and an answer's code needs
+                no model for that. A warning says if no node runs again.
 
         Returns:
             The new run.
 
+        Raises:
+            SchemaError: If the run has no input of such a name.
+
         Example:
             >>> run.fork(version=2, change=fit).wait()
+            >>> run.fork(inputs={"sales": april}).wait()
         """
         queue_refusals.refuse_in_queue(self.state, "fork")
         if at is not None and not isinstance(at, int):
@@ -1421,7 +1455,15 @@ class Run:
             else:
                 changeset = reload_change(self._connection, state, change, rerun=False)
             state = source_change.state_after(state, self._connection.shipping.changeset(changeset))
+        warning = ""
+        if inputs is not None:
+            new_inputs = runs.change_of_inputs(self._connection, state, inputs)
+            state = source_change.state_after(state, new_inputs)
+            if inputs and not source_change.readers_of(state, new_inputs.inputs):
+                warning = forks.inputs_without_effect(state, list(inputs), changed=list(new_inputs.inputs))
         fork = Run(self._connection, runs.fork(self._connection, state, run_id))
+        if warning:
+            warn_user(warning, UserWarning)
         if version is None and (text := forks.left_behind(state, fork.id)):
             warn_user(text, UserWarning)
         if text := forks.forgotten_rejections(state, fork.id):
@@ -1651,7 +1693,8 @@ class Run:
 
         Returns:
             The text; empty if it is not known. If the node overrides defaults, a comment at the end has its values.
-            `code` also has the helpers and constants. For a task, it is the call of `hx.task`.
+            `code` also has the helpers and constants. For a task, it is the call of `hx.task`. If an agent has answered
+            the node with a function, it is that function, with its imports and helpers.
         """
         spec = self.dag.nodes.get(node_name(node))
         if spec is not None and spec.answer is not None:
@@ -1678,7 +1721,10 @@ class Run:
         queue_refusals.refuse_in_queue(self.state, "inputs", node)
         shipping = self._connection.shipping
         values = inputs_of(self.view, self.node(node).name, shipping.params, shipping.read)
-        text = _text_of(self.dag.nodes[node_name(node)])
+        state, name = self.state, node_name(node)
+        if takes_all_inputs(state, state.dag.entries[name]):
+            values |= {key: shipping.read(state.inputs[key]) for key in run_inputs_for(state, name)}
+        text = _text_of(self.dag.nodes[name])
         return {name: value for name, value in values.items() if name not in text}
 
     def debug(self, node: NodeRef, call: Callable[..., Any] = pdb.runcall) -> Any:
@@ -1690,8 +1736,14 @@ class Run:
 
         Returns:
             The result of the call.
+
+        Raises:
+            Refused: For a task, and for a node whose agent computes. An agent's code runs only in its sandbox.
         """
         queue_refusals.refuse_in_queue(self.state, "debug", node)
+        state = self.state
+        if (known := state.dag.nodes.get(node_name(node))) is not None and computes(state, known):
+            raise answer_api.refusal_to_debug(known)
         values, spec = self.inputs(node), self.dag.nodes[node_name(node)]
         if is_task(spec):
             fix = "read the task's conversation to see what its agent did"

@@ -6,14 +6,20 @@ import time
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from dataclasses import replace
+from typing import Any
 
+from hexdag_lab.core.base.encoding import composed
 from hexdag_lab.core.base.errors import Refused, SchemaError
 from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.wording import first_few
+from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.notes import NodeNote
 from hexdag_lab.core.dag.reloads import Reload
 from hexdag_lab.core.dag.subgraphs import Subgraphs
+from hexdag_lab.core.dag.tasks import MAX_LISTED
 from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.answers import graph_for_fork
 from hexdag_lab.core.machine.execution.pruning import to_make_again
 from hexdag_lab.core.machine.proposals.new_code import reloads_since
 from hexdag_lab.core.machine.proposals.other_results import restored
@@ -26,6 +32,7 @@ from hexdag_lab.core.proposals.goal_check import DoneWhen
 from hexdag_lab.core.runs.budget import Budget
 from hexdag_lab.core.runs.cases import QueueTerms
 from hexdag_lab.core.runs.dry_run import DryRun
+from hexdag_lab.core.runs.inputs import differing
 from hexdag_lab.core.runs.model_calls import DEFAULT_MODELS, Models
 from hexdag_lab.core.runs.run import NodeRecord, NodeState, Outcome
 from hexdag_lab.core.runs.value import ValueRef
@@ -164,6 +171,7 @@ def _after_deleted(connection: Connection, run_id: str) -> int:
 def fork(connection: Connection, state: RunState, run_id: str | None) -> str:
     """Start a run with the graph, inputs and finished results of a state, and return its id."""
     connection.must_be_led("start a run")
+    parent = connection.feed(state.run).state
     done = {
         name: rec.result
         for name, rec in state.nodes.items()
@@ -174,7 +182,7 @@ def fork(connection: Connection, state: RunState, run_id: str | None) -> str:
         done.pop(name, None)
     return start(
         connection,
-        state.dag.numbered(1),
+        graph_for_fork(state, parent).numbered(1),
         run_id=run_id,
         inputs=state.inputs,
         schedule=state.schedule,
@@ -183,7 +191,7 @@ def fork(connection: Connection, state: RunState, run_id: str | None) -> str:
         budget=state.budget,
         defined_in=state.defined_in,
         models=state.ledger.models,
-        inherited=actions_to_inherit(connection.feed(state.run).state),  # also those since: nothing has undone them
+        inherited=actions_to_inherit(parent),  # also those since: nothing has undone them
         done=done,
         goal=state.discussion.goal,
         done_when=state.discussion.done_when,
@@ -194,6 +202,26 @@ def fork(connection: Connection, state: RunState, run_id: str | None) -> str:
         dry_run=state.dry_run,
         known={name: replace(restored(state.nodes[name], 0), result=None) for name in done},
     )
+
+
+def change_of_inputs(connection: Connection, state: RunState, inputs: Mapping[str, Any]) -> Changeset:
+    """Return the change that gives some inputs of a run other values. It leaves out those that have them already."""
+    if not isinstance(inputs, Mapping):
+        raise TypeError(f"inputs must be values by name, as in inputs={{'sales': april}}, not {type(inputs).__name__}")
+    values = {composed(str(name)): value for name, value in inputs.items()}
+    for name in values:
+        if name not in state.inputs:
+            raise SchemaError(f"run {state.run} has no input {name!r}; {_how_to_give(state, name)}")
+    new_inputs = {name: connection.shipping.keep(value) for name, value in values.items()}
+    return replace(Changeset.on(state.dag), inputs=differing(state.inputs, {**state.inputs, **new_inputs}))
+
+
+def _how_to_give(state: RunState, name: str) -> str:
+    if name in state.dag:
+        return f"that is a node, so fork the run, and call set_result({name!r}, …) and run_stale() on the fork"
+    if not state.inputs:
+        return "it was started without inputs, so leave out inputs="
+    return f"choose among {first_few(sorted(state.inputs), MAX_LISTED)}"
 
 
 def _notes_for_fork(rec: NodeRecord) -> tuple[NodeNote, ...]:

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from ast import FunctionDef
 from collections import Counter
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from inspect import Parameter
 from itertools import takewhile
 from textwrap import dedent
 from typing import Any
@@ -31,7 +33,7 @@ from hexdag_lab.core.dag.code.proposed_text.names import (
     check_withheld,
     resolved,
 )
-from hexdag_lab.core.dag.code.proposed_text.parsing import checked_parameters, entry_function, find_entry
+from hexdag_lab.core.dag.code.proposed_text.parsing import checked_parameters, entry_function, find_entry, parameters_of
 from hexdag_lab.core.dag.code.proposed_text.pullable import check_pullable, check_takes_effect
 from hexdag_lab.core.dag.code.secrets import masked_code
 from hexdag_lab.core.dag.code.signature.annotations import hints
@@ -45,7 +47,10 @@ from hexdag_lab.core.dag.conflict import Conflict
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import CALLBACKS, MODELS, REPLACED, SOURCE, NodeSpec
 from hexdag_lab.core.dag.subgraphs import remaining
+from hexdag_lab.core.dag.tasks import is_task
+from hexdag_lab.core.machine.answers import run_inputs_for, upstreams_for
 from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.inputs import inputs_after
 from hexdag_lab.core.runs.notes import NodeNotes
 from hexdag_lab.core.runs.run import NodeRecord, is_set_by_hand
 from hexdag_lab.pickling.encrypted_code import from_blob, without_key
@@ -137,7 +142,7 @@ class TextEditor:
         if not isinstance(params, Mapping):
             raise SchemaError(f"the params of {name} must be a dict of values by parameter, not {params!r}")
         old = self._dag.nodes.get(name)
-        if source is not None:
+        if source is not None and (old is None or old.answer is None):
             written = entry_function(source, name, old)
             return checked_values(name, params, written, names=lambda: self._classes(old, source))
         if old is None:
@@ -200,6 +205,10 @@ class TextEditor:
     def _node(self, name: str, source: str, params: Mapping[str, Any], texts: Mapping[str, str]) -> NodeSpec:
         """Check the source text of a node, and make its spec, with the definitions that the text relies on."""
         old = self._dag.nodes.get(name)
+        if old is not None and old.answer is not None:  # it stays text, which only the sandbox runs
+            _check_code_of_answer(self._state, old, source)
+            edited = old.but(answer=old.answer.with_source(source))
+            return with_params(edited, params) if params else edited
         function = entry_function(source, name, old)
         values = {**(own_params(old) if old is not None else {}), **params}
         module = self._home if old is None or old.source is None else old.source.module
@@ -237,6 +246,28 @@ class TextEditor:
 
 
 _NONE = NodeSource("", "")
+
+
+def _check_code_of_answer(state: RunState, spec: NodeSpec, source: str) -> None:
+    """Raise `SchemaError` unless a text defines a function that can be called with the inputs of an answered node."""
+    name = spec.name
+    function = entry_function(source, name, None)
+    names = _inputs_of_answer(state, spec)
+    first_line = f"def {name}({', '.join(names)}):"
+    if function.name != name or not isinstance(function, FunctionDef):
+        raise SchemaError(f"the code of {name} must define a plain function with that name, as in {first_line}")
+    for parameter in parameters_of(function.args):
+        is_collector = parameter.kind in (Parameter.VAR_POSITIONAL, Parameter.VAR_KEYWORD)
+        if parameter.name not in names and not parameter.has_default and not is_collector:
+            fix = f"give it a default, or take only its inputs, as in {first_line}"
+            raise SchemaError(f"{name} has no input {parameter.name!r}; {fix}")
+
+
+def _inputs_of_answer(state: RunState, spec: NodeSpec) -> list[str]:
+    values = () if is_task(spec) else spec.params
+    if spec.name not in state.dag:  # it was removed after the version that is edited
+        return sorted({*values, *(spec.answer.inputs if spec.answer else ())})
+    return sorted({*values, *run_inputs_for(state, spec.name), *upstreams_for(state.dag.entries[spec.name])})
 
 
 def rescoped(
@@ -324,7 +355,9 @@ def state_after(state: RunState, change: Changeset) -> RunState:
     if isinstance(fitting, Conflict):
         raise StaleBase(f"this change does not fit: {fitting}", rule="stale-base", fix="make it on that version")
     dag = state.dag.apply(fitting)
+    state_with_inputs = state._replace(dag=dag, inputs=inputs_after(state.inputs, fitting))
     touched = {name for name in fitting.touches if name in dag}
+    touched |= readers_of(state_with_inputs, fitting.inputs)
     by_hand = {name for name, rec in state.nodes.items() if name not in touched and is_set_by_hand(rec)}
     again = touched | dag.below(*touched, without=by_hand)
     nodes = {name: rec for name, rec in state.nodes.items() if name in dag and name not in again}
@@ -337,4 +370,11 @@ def state_after(state: RunState, change: Changeset) -> RunState:
     latest = state.versions[-1]
     subgraphs = remaining(latest.subgraphs.updated(fitting.subgraphs), dag)
     latest = latest._replace(reloads=(*latest.reloads, *fitting.reloads), subgraphs=subgraphs)
-    return state._replace(dag=dag, nodes=LayeredMap(nodes), versions=(*state.versions[:-1], latest))
+    return state_with_inputs._replace(nodes=LayeredMap(nodes), versions=(*state.versions[:-1], latest))
+
+
+def readers_of(state: RunState, inputs: Collection[str]) -> set[str]:
+    """Return the nodes that get one of these inputs of the run."""
+    if not inputs:
+        return set()
+    return {name for name in state.dag if any(key in inputs for key in run_inputs_for(state, name).values())}

@@ -88,3 +88,19 @@ class TurnHandle:
         if turn.why:
             raise HexdagError(safe(f"{turn.agent} has not answered: {turn.why}"))
         return ProposalHandle(self._connection, self._run_id, turn.proposed) if turn.proposed else turn.answer
+
+
+class FollowUpHandle(TurnHandle):
+    """A message that has become a task. No model was asked: the answer is the sender's own proposal of that task."""
+
+    def __init__(self, connection: Connection, run_id: str, proposal: str, agent: str, text: str) -> None:
+        super().__init__(connection, run_id, connection.feed(run_id).state.seq)
+        made = self._feed.state.proposals[proposal]
+        turn = AgentTurn(self._id, agent, "message", made.at, by=made.by, text=text)
+        self._turn = turn._replace(state="proposed", proposed=proposal, ended_at=made.at)
+
+    def __repr__(self) -> str:
+        return safe(f"<a follow-up for {self._turn.agent}, proposed as {self._turn.proposed}>")
+
+    def _turn_in(self, state: RunState) -> AgentTurn:
+        return self._turn

@@ -44,10 +44,12 @@ def _tell(options: argparse.Namespace) -> int:
 
 def _ask(run: Run, options: argparse.Namespace, by: str) -> bool:
     """Print the agent's answer. Returns whether it is a proposal."""
+    from hexdag_lab.lab.turn import FollowUpHandle
     from hexdag_lab.views.render import terminal
 
     told = run.tell(options.agent, options.text, by=by, via="key")
-    print(f"{options.agent} is thinking …", file=sys.stderr)
+    if not isinstance(told, FollowUpHandle):
+        print(f"{options.agent} is thinking …", file=sys.stderr)
     answer = told.wait()
     if isinstance(answer, str):
         print(quoted(answer) if answer else f"{options.agent} proposes no change")

@@ -24,6 +24,8 @@ from hexdag_lab.core.base.codec import record
 from hexdag_lab.core.base.frozen import FrozenDict
 
 GOAL_TASK = "answer"  #: the name of the task that a goal becomes, if no agent plans
+NEW_WORDS = "Explain the present result"  #: the note that is offered if an answer's words are stale
+NO_FENCE = -1  #: marks an input that no result equals
 MAX_ANSWERS = 3  #: that agents may send back, before the owner decides
 
 
@@ -57,6 +59,7 @@ class Answer:
         other_tools: The agent's own tools that it has called. New data does not call them again.
         actions: The actions that the agent has taken for this node, a line each, in case it is asked again.
         reads_no_input: Whether the node has inputs, and the agent's function reads none, so new data changes nothing.
+        given_in: In a fork, the run that has the conversation, and the number of its latest event at that time.
     """
 
     source: str
@@ -72,6 +75,7 @@ class Answer:
     other_tools: tuple[str, ...] = ()
     actions: tuple[str, ...] = ()
     reads_no_input: bool = False
+    given_in: tuple[str, int] | None = None
 
     def is_for(self, question: str, notes: Iterable[str]) -> bool:
         """Whether it answers the question with this digest, and follows these notes."""

@@ -29,7 +29,9 @@ def same_node(stored: NodeSpec, live: NodeSpec) -> bool:
     """Whether a node of a stored graph is what `live` defines, compared under the scheme that made `stored`.
 
     Approved code that was pulled into the file counts as the same: see `same_source`. So does code whose cells
-    ran in another order."""
+    ran in another order. An agent's answer is no difference, since no definition has it."""
+    if live.answer is None:
+        stored = stored.without_answer()
     if stored.digest == live.digest or same_source(stored, live) or same_but_for_order(stored, live):
         return True
     if stored.code.own:

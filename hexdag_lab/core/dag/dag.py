@@ -323,6 +323,7 @@ class Dag:
             spec = variant(node.spec, old.name, {**own_params(old), **node.spec.params}).with_inputs_of(old)
         else:
             spec = old.but(fn=node, params=own_params(old)) if is_text(old) else old.but(fn=node)
+        spec = spec.with_answer_of(old)
         edit.respec(spec, rewire(spec, self.wires(old.name), edit.has))
         for part in spec.parts():
             if part.name in self and part_of(self.nodes[part.name]) == old.name:

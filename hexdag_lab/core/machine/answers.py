@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from hashlib import sha256
 
 from hexdag_lab.core.base.canon import canonical
 from hexdag_lab.core.base.frozen import FrozenDict
-from hexdag_lab.core.dag.answer import Answer, InputMark
-from hexdag_lab.core.dag.dag import Entry
+from hexdag_lab.core.dag.answer import NO_FENCE, Answer, InputMark
+from hexdag_lab.core.dag.dag import Dag, Entry
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.tasks import TITLE, is_task
 from hexdag_lab.core.dag.wiring import MANY
@@ -58,15 +59,61 @@ def takes_all_inputs(state: RunState, entry: Entry) -> bool:
 def input_marks(state: RunState, name: str) -> FrozenDict[InputMark]:
     """Identify the present values of a node's inputs, under the names by which its agent gets them."""
     entry = state.dag.entries[name]
-    run_inputs = taken_by_parameter(entry, state.inputs)
-    if takes_all_inputs(state, entry):
-        run_inputs = {key: key for key in state.inputs}
-    marks = {param: InputMark(state.inputs[key].sha256) for param, key in run_inputs.items()}
-    for wire in entry.wires:
-        upstream = state.nodes[wire.up]
-        if wire.param is not None and upstream.result is not None:
-            marks[wire.up if wire.param == MANY else wire.param] = InputMark(upstream.result.sha256, upstream.fence)
+    marks = {param: InputMark(state.inputs[key].sha256) for param, key in run_inputs_for(state, name).items()}
+    for param, up in upstreams_for(entry).items():
+        upstream = state.nodes[up]
+        if upstream.result is not None:
+            marks[param] = InputMark(upstream.result.sha256, upstream.fence)
     return FrozenDict(marks)
+
+
+def run_inputs_for(state: RunState, name: str) -> dict[str, str]:
+    """Return the run's inputs that a node gets, by the name under which it gets each."""
+    entry = state.dag.entries[name]
+    if takes_all_inputs(state, entry):
+        return {key: key for key in state.inputs}
+    return taken_by_parameter(entry, state.inputs)
+
+
+def upstreams_for(entry: Entry) -> dict[str, str]:
+    """Return the nodes whose results a node gets, by the name under which it gets each."""
+    return {wire.up if wire.param == MANY else wire.param: wire.up for wire in entry.wires if wire.param is not None}
+
+
+def _with_digests(state: RunState, entry: Entry, answer: Answer) -> Answer:
+    """Return an answer with the digests of those inputs that were only in the pool then, and have been stored since."""
+    marks = dict(answer.inputs)
+    for param, up in upstreams_for(entry).items():
+        if param in marks and not marks[param][0]:
+            fence = marks[param][1]
+            marks[param] = _digest_of_attempt(state, up, fence), fence
+    return replace(answer, inputs=FrozenDict(marks))
+
+
+def _digest_of_attempt(state: RunState, node: str, fence: int) -> str:
+    """Return the digest of the result of one attempt; empty if that result was never stored."""
+    for records in (*(version.nodes for version in state.versions), state.nodes):
+        record = records.get(node)
+        if record is not None and record.fence == fence and record.result is not None:
+            return record.result.sha256  # the first counts: a result that is set or restored later keeps that fence
+    return ""
+
+
+def graph_for_fork(state: RunState, parent: RunState) -> Dag:
+    """Return the graph for a fork from `state`. `parent` is the run as it is now, with the records of all versions.
+
+    A fork counts attempts afresh, and does not have their conversations."""
+    dag = state.dag
+    answers = {name: spec.answer for name, spec in dag.nodes.items() if spec.answer is not None}
+    if not answers:
+        return dag
+    entries = dict(dag.entries)
+    for name, answer in answers.items():
+        digests = {param: digest for param, (digest, _) in _with_digests(parent, entries[name], answer).inputs.items()}
+        inputs = FrozenDict({param: (digest, NO_FENCE) for param, digest in digests.items()})
+        forked = replace(answer, inputs=inputs, given_in=answer.given_in or (state.run, state.seq))
+        entries[name] = Entry(entries[name].spec.but(answer=forked), entries[name].wires)
+    return Dag.from_entries(entries.values(), dag.version)
 
 
 def why_words_are_stale(state: RunState, name: str) -> str:
@@ -76,7 +123,9 @@ def why_words_are_stale(state: RunState, name: str) -> str:
         return ""
     if answer.is_edited:
         return "earlier code"
-    if not answer.has_inputs(input_marks(state, name)):
+    if answer.question != question_digest(state.dag.entries[name]):
+        return "an earlier question"
+    if not _with_digests(state, state.dag.entries[name], answer).has_inputs(input_marks(state, name)):
         return "earlier data"
     if result is not None and result.sha256 != answer.result_digest:
         return "an earlier result"

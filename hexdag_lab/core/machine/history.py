@@ -144,7 +144,13 @@ def _divergences(state: RunState, name: str) -> Iterator[tuple[Version, Divergen
     """Yield each version that has changed a node, with the node's divergence after it."""
     past = Divergence()
     base: NodeSpec | None = None
-    for version, spec, origin in revisions_of(state, name):
+    before: NodeSpec | None = None
+    for version, revised, origin in revisions_of(state, name):
+        # An answer belongs to the run alone, so it does not move a node away from its cell.
+        spec = None if revised is None else revised.without_answer()
+        if spec == before:
+            continue
+        before = spec
         if origin in ("reload", "proposal"):
             since = past.since if spec is None else (*past.since, spec)
             past = Divergence(base, decided=True, approved=spec, since=since)

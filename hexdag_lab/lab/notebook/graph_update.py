@@ -83,6 +83,7 @@ def graph_update(
                 rewritten += [] if part_of(cell) else [name]
             if spec is not None and (cut or name not in head or not same_node(head.nodes[name], spec)):
                 new[name] = spec if spec is cell else spec.after(sorted(_explicit(head, name) - cut))
+        new |= {name: spec.with_answer_of(head.nodes[name]) for name, spec in new.items() if name in head}
         dropped = _dropped_parts(head, cells, rewritten)
         fresh = new or dropped or not _is_wired(head)
         approved = {name: _approved_wires(state, spec) for name, spec in new.items()}

@@ -135,7 +135,8 @@ def _guard(state: RunState, dag: Dag, name: str, rec: NodeRecord, edited: bool) 
     """Return why only a person may run a node again; "" if the notebook may."""
     if is_set_by_hand(rec) and not edited:
         return f"set by {rec.set_by}"
-    if name in state.steps.actors:
+    runs_answer = dag.nodes[name].answer is not None and not edited  # that code cannot call the agent's tools
+    if name in state.steps.actors and not runs_answer:
         return "it has called an action"
     return "effects=True" if dag.nodes[name].effects and rec.started else ""
 
@@ -194,6 +195,7 @@ def _restorable(
         return (
             then.wires == entry.wires
             and same_node(then.spec, entry.spec)
+            and then.spec.answer == entry.spec.answer
             and all(version.inputs.get(key) == inputs.get(key) for key in taken(entry, {**version.inputs, **inputs}))
             and all(_value(version.nodes[wire.up]) == values.get(wire.up) for wire in entry.wires)
             and same_files(rec)

@@ -123,6 +123,9 @@ class LatestPasses:
 
     def _own_scope(self) -> ScopeRecord:
         scope = self._state.steps.scope(self._node, "")
+        spec = self._state.dag.nodes.get(self._node)
+        if spec is not None and spec.answer is not None:  # its code takes no steps, so its agent's pass stays
+            return scope
         is_over = self._rec.state in SETTLED and self._rec.begun and scope.saved is None
         return NEW_SCOPE if is_over and scope.pass_id[0] < self._rec.fence else scope
 

@@ -29,6 +29,15 @@ def left_behind(state: RunState, fork: str) -> str:
     return f"{text}; to have their work in a fork, fork {state.run} once they have ended"
 
 
+def inputs_without_effect(state: RunState, given: list[str], *, changed: list[str]) -> str:
+    """Return the warning for a fork whose new inputs make no node run again."""
+    if changed:
+        why = f"no node gets {listed(sorted(changed), most=MAX_NAMED)}"
+    else:
+        why = f"{state.run} already has the same value for {listed(sorted(given), most=MAX_NAMED)}"
+    return f"the new inputs make no node of this fork run again, because {why}"
+
+
 def forgotten_rejections(state: RunState, fork: str) -> str:
     """Return a warning about the calls that a person has rejected, which a fork does not know of; empty if none."""
     rejected = (proposal for proposal in state.proposals.values() if proposal.state is ProposalState.REJECTED)

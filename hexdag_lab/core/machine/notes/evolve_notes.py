@@ -79,6 +79,8 @@ def _call_skipped(before: RunState, state: RunState, e: ev.CallSkipped) -> RunSt
 
 def _node_reused(before: RunState, state: RunState, e: ev.NodeReused) -> RunState:
     notes = state.nodes[e.node].notes
+    if state.dag.nodes[e.node].answer is not None:  # the result has come with the answer, to which these looks have led
+        return _with_notes(state, e.node, notes._replace(is_outdated=True))
     return _with_notes(state, e.node, NodeNotes(notes.given)) if notes.looks else state
 
 

@@ -15,6 +15,7 @@ from hexdag_lab.core.dag.keys import never_reused, reusable
 from hexdag_lab.core.machine import effects as ef
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.answers import computes
 from hexdag_lab.core.machine.queues.table import is_source
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.step import Step
@@ -31,6 +32,8 @@ def to_look_up(state: RunState, name: str) -> tuple[str, str]:
         return "", ""
     if state.nodes[name].notes.given:
         return "", "never reused: it has a note"
+    if computes(state, spec):  # no key covers the agent's code
+        return "", "never reused: its agent computes"
     if never := never_reused(spec):
         return "", f"never reused: {never}"
     recipe = recipe_of(state, name)
@@ -94,6 +97,8 @@ def _index(step: Step, dag: Dag, name: str, rec: NodeRecord) -> None:
     if rec.decisions or rec.reuse.origin or rec.rescue:  # it is not of code and inputs alone; or is found already
         return
     if rec.items.rescued or rec.notes.given:  # what `on_error` returns is never cached, and no key covers a note
+        return
+    if computes(step.state, dag.nodes[name]):
         return
     if name in step.state.steps.actors or step.state.steps.of_node(name).has_asked:  # a new run has to act again
         return

@@ -12,6 +12,7 @@ from typing import Any, Literal
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.changeset import FROM_SCRATCH, Handling
 from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.answers import computes
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.run import NodeState
 
@@ -102,7 +103,11 @@ def _version_committed(before: RunState, state: RunState, e: ev.VersionCommitted
     for name in sorted(noted):
         if before.nodes[name].state is NodeState.FAILED:
             state = _without_last_failure(state, name)
-    return _count(state, {*e.restarted, *e.rerun, *e.changeset.added} - unchanged - noted, "edits")
+    edited = {*e.restarted, *e.rerun, *e.changeset.added} - unchanged - noted
+    # A try reads the node's inputs, which are not among its arguments. So it must not replay on other data.
+    renewed = sorted(edited.union(name for name, outcome in e.changeset.results.items() if outcome is not None))
+    state = _count(state, [name for name in renewed if computes(state, state.dag.nodes[name])], "reruns")
+    return _count(state, edited, "edits")
 
 
 def _with_note_restarts(before: RunState, state: RunState, e: ev.VersionCommitted) -> RunState:
