@@ -21,8 +21,7 @@ from hexdag_lab.core.runs.result_metrics import is_hidden
 from hexdag_lab.runtime.artifacts.results import Results
 from hexdag_lab.runtime.artifacts.shipping import Shipping
 from hexdag_lab.runtime.thread import on_thread
-from hexdag_lab.worker.queues import grading
-from hexdag_lab.worker.queues.goal_answers import read_goal_answer
+from hexdag_lab.worker.queues import goal_answers, grading
 
 from .case_checks import LiveStates, SendCommand, grading_context
 
@@ -79,7 +78,7 @@ class GoalChecker:
             reason = masked_text(f"{done_when.name} or a result cannot be loaded: {error!r}")
             return answer_for(state, None, shortened(reason, MAX_GOAL_REASON), is_postponed=True)
         context = grading_context(state, self._shipping, self._send)
-        context = context._replace(max_reason=MAX_GOAL_REASON, read_answer=read_goal_answer)
+        context = context._replace(max_reason=MAX_GOAL_REASON, read_answer=goal_answers.read_goal_answer)
         is_private = any(is_hidden(state.nodes[name]) for names in nodes.values() for name in names)
         answer = grading.call_test(done_when.name, partial(function, **arguments), context, is_private=is_private)
         if answer.lacks_verdict:  # {"met": False} must not pass
