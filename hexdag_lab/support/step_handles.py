@@ -12,7 +12,7 @@ from concurrent.futures import Future
 from itertools import chain, count
 from typing import Any, Literal, Protocol, TypeVar
 
-from hexdag_lab.core.runs.steps import StepGrant, StepIntent, StepPlace, TurnState
+from hexdag_lab.core.runs.steps import CallReadiness, StepGrant, StepIntent, StepPlace
 
 T = TypeVar("T")
 
@@ -217,7 +217,7 @@ class StepHandle(AnyStepHandle):
         intent: StepIntent,
         decision: Decision[StepGrant],
         arguments: str,
-        turn: Callable[[], TurnState] | None = None,
+        turn: Callable[[], CallReadiness] | None = None,
     ) -> None:
         super().__init__(tracker, intent.id)
         self.intent, self.decision, self.arguments = intent, decision, arguments

@@ -31,7 +31,7 @@ StepKind = Literal["action", "read_only", "question", "receive", "look", "planne
 """A dry run has "planned" in place of "action", and "refused" or "sent" for an unmarked request that may write.
 A "look", which is a call of `ctx.notes()`, is announced like a step, but recorded with the notes."""
 
-TurnState = Literal["", "early", "after_failure", "halted"]
+CallReadiness = Literal["", "early", "after_failure", "halted"]
 """What the other calls in an answer of an `LLMAgent` mean for one. While it is "early", it may open its request but
 not run. It does not begin "after_failure" of an earlier action, or once an error has "halted" the answer."""
 
@@ -167,7 +167,7 @@ class StepIntent:
     answers: tuple[tuple[str, int, bool], ...] = ()
     caller: str = ""
     looks: int = 0
-    turn: TurnState = ""
+    turn: CallReadiness = ""
 
     def has_code_of(self, other: StepIntent) -> bool:
         return self.code == other.code or (bool(self.fixed_code) and self.fixed_code == other.fixed_code)

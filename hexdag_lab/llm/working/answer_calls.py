@@ -22,7 +22,7 @@ from hexdag_lab.core.base.secrets import HIDDEN
 from hexdag_lab.core.runs.run import is_final
 from hexdag_lab.model_calls.exchange import wait_async
 from hexdag_lab.worker.failures import failure_of
-from hexdag_lab.worker.steps.call_order import CallOrder, CallSkipped, Turn
+from hexdag_lab.worker.steps.call_order import CallNotRun, CallOrder, CallTurn
 from hexdag_lab.worker.steps.outcomes import error_line
 from hexdag_lab.worker.steps.scope import StepScope, current_scope
 
@@ -58,7 +58,7 @@ class AnswerCalls:
                 result = await call()
                 self._succeeded.add(name)
                 return result_for_model(name, result, self._mind, is_read_only=turn.is_action is False)
-            except CallSkipped as skip:
+            except CallNotRun as skip:
                 turn.is_skipped = True
                 return str(skip)
             except Exception as error:
@@ -85,14 +85,14 @@ class AnswerCalls:
             fix = "Check that result, or raise hx.NoRetry in the tool to fail the task"
             self._scope.warn(f"{problem}, the last with {error}. {fix}", topic=f"failed at {name}")
 
-    def _turn_for(self, order: CallOrder, call_id: str | None) -> Turn:
+    def _turn_for(self, order: CallOrder, call_id: str | None) -> CallTurn:
         """pydantic-ai starts the calls in their order, and leaves out those whose arguments are invalid."""
         while self._expected and (call := self._expected.popleft()).tool_call_id != call_id:
             if call.tool_name in self._actions:
                 order.add_invalid_action()
         return order.add()
 
-    async def _gets_note(self, failed: Turn) -> bool:
+    async def _gets_note(self, failed: CallTurn) -> bool:
         """End the answer, and look at the notes. To cancel an action that runs would leave its outcome unknown."""
         order = failed.order
         order.halt()
@@ -111,7 +111,7 @@ def _is_for_framework(error: Exception, ctx: RunContext[None]) -> bool:
     return isinstance(error, ApprovalRequired | CallDeferred) or type(error).__name__ == "ToolFailed"
 
 
-def _fails_node(error: Exception, turn: Turn) -> bool:
+def _fails_node(error: Exception, turn: CallTurn) -> bool:
     if turn.is_action is not False or turn.has_result or isinstance(error, HexdagError):
         return True
     # A retry would not mend a replayed error, and the conversation has to go on as it did.
@@ -128,7 +128,7 @@ def _would_be_retried(error: Exception, scope: StepScope) -> bool:
     return retries_left > 0 and not is_final(failure_of(error), retry_on)
 
 
-def _error_line(error: Exception, turn: Turn) -> str:
+def _error_line(error: Exception, turn: CallTurn) -> str:
     """The journal's line, if it has one. A replayed exception has stars for its keys, and would read otherwise."""
     outcome = turn.outcome
     if outcome is not None and outcome.state == "raised" and outcome.value is not None:
@@ -136,7 +136,7 @@ def _error_line(error: Exception, turn: Turn) -> str:
     return error_line(error)
 
 
-def _error_text(name: str, line: str, turn: Turn) -> str:
+def _error_text(name: str, line: str, turn: CallTurn) -> str:
     """Return what the model reads of an error. It is marked as data, because it may quote a stranger's page."""
     heading = "This call has failed."
     if turn.has_result:

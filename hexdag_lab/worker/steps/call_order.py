@@ -17,18 +17,18 @@ from contextvars import ContextVar
 from functools import partial
 from typing import Any
 
-from hexdag_lab.core.runs.steps import StepOutcome, TurnState, Wake
+from hexdag_lab.core.runs.steps import CallReadiness, StepOutcome, Wake
 from hexdag_lab.support.step_handles import AnyStepHandle, Decision, StepHandle
 
 from .scope import StepScope
 
-Wait = Callable[[Future[None]], Awaitable[None]]
+WaitFor = Callable[[Future[None]], Awaitable[None]]
 """Waits in the way that suits a sync or an async tool."""
 
-_current: ContextVar[Turn | None] = ContextVar("hexdag_lab_turn", default=None)
+_current: ContextVar[CallTurn | None] = ContextVar("hexdag_lab_turn", default=None)
 
 
-class CallSkipped(Exception):
+class CallNotRun(Exception):
     """The lab has not let a call begin. The message tells the model why."""
 
 
@@ -37,11 +37,11 @@ class CallOrder:
 
     def __init__(self, scope: StepScope, looks: int) -> None:
         self.scope, self.looks = scope, looks
-        self.turns: list[Turn] = []
+        self.turns: list[CallTurn] = []
         self.is_halted = False
 
-    def add(self) -> Turn:
-        turn = Turn(self, tuple(self.turns))
+    def add(self) -> CallTurn:
+        turn = CallTurn(self, tuple(self.turns))
         self.turns.append(turn)
         return turn
 
@@ -66,10 +66,10 @@ class CallOrder:
         self.turns = []
 
 
-class Turn:
+class CallTurn:
     """The place of one call among the `earlier` ones of its answer."""
 
-    def __init__(self, order: CallOrder, earlier: tuple[Turn, ...]) -> None:
+    def __init__(self, order: CallOrder, earlier: tuple[CallTurn, ...]) -> None:
         self.order, self._earlier = order, earlier
         self.is_action: bool | None = None  # unknown until the tool is called, since `read_only=` may be a function
         self.handle: StepHandle | None = None
@@ -77,7 +77,7 @@ class Turn:
         self.is_replay = self.is_skipped = False
         self.ended = Future[None]()
         self._begun = Future[None]()
-        self._waits_for: Turn | None = None
+        self._waits_for: CallTurn | None = None
         self._placeholder: AnyStepHandle | None = None
 
     @property
@@ -105,7 +105,7 @@ class Turn:
 
     # -- for `Invocation`
 
-    async def wait_to_begin(self, wait: Wait) -> None:
+    async def wait_to_begin(self, wait: WaitFor) -> None:
         """Equal calls are numbered as they begin, and each must get the same number in a replay."""
         for turn in self._earlier:
             await self._wait_for(turn._begun, wait)
@@ -114,7 +114,7 @@ class Turn:
         self.is_action = is_action
         _set(self._begun)
 
-    async def wait_for_actions(self, wait: Wait) -> bool:
+    async def wait_for_actions(self, wait: WaitFor) -> bool:
         """Wait until the actions before it have ended, which may take as long as their votes. Return if it has any."""
         actions = [turn for turn in self._earlier if turn.is_action]
         for turn in actions:
@@ -134,7 +134,7 @@ class Turn:
         self._remove_placeholder()
         return self.handle
 
-    def _state(self, *, needs_vote: bool) -> TurnState:
+    def _state(self, *, needs_vote: bool) -> CallReadiness:
         """Say what the earlier calls mean for this one now. It is called on the reporting thread."""
         if not needs_vote and self.is_action and any(turn._has_failed for turn in self._earlier):
             return "after_failure"
@@ -157,7 +157,7 @@ class Turn:
             return awaited.ended.done()
         return self.handle is None or self.handle.wait_kind() != "people"
 
-    async def _wait_for(self, future: Future[None], wait: Wait) -> None:
+    async def _wait_for(self, future: Future[None], wait: WaitFor) -> None:
         if future.done():
             return
         calls = self.order.scope.calls
@@ -184,7 +184,7 @@ def _set(future: Future[None]) -> None:
         future.set_result(None)
 
 
-def turn_in(scope: StepScope) -> Turn | None:
+def turn_in(scope: StepScope) -> CallTurn | None:
     """Return the turn of the call that this pass is making; None for other code, and for a call inside that tool."""
     turn = _current.get()
     return turn if turn is not None and turn.order.scope is scope else None

@@ -32,7 +32,7 @@ from hexdag_lab.worker.reporter.waits import ToolEnded
 
 from .arguments import digest_of, text_of
 from .bound_call import SELF, BoundCall
-from .call_order import CallSkipped, turn_in
+from .call_order import CallNotRun, turn_in
 from .corrections import UnfitCorrection, corrected_result, corrected_values, editable_schemas
 from .failed_actions import after_repeat, warn_of_accepted_writes, warn_of_flagged_repeat, with_doubt, with_refusal
 from .injected import InjectedData, answer_present_call, read_injected
@@ -126,7 +126,7 @@ class Invocation:
             renewed = type(self)(self._call, self._scope, is_async=self._is_async)
             renewed._change = change
             return await renewed.run()
-        except CallSkipped:  # its `CallOrder` frees the count
+        except CallNotRun:  # its `CallOrder` frees the count
             raise
         except BaseException:  # it has no outcome, so the caller's next try is the same call
             calls.free_count(identity, number)
@@ -156,7 +156,7 @@ class Invocation:
                 continue
             self._scope.close(handle)
             if grant.kind == "skip":
-                raise CallSkipped(grant.why)
+                raise CallNotRun(grant.why)
             if grant.outcome is None:
                 return await self._dry_run()
             if grant.outcome.state == "rejected":

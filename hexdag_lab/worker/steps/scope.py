@@ -17,7 +17,7 @@ from hexdag_lab.core.base.errors import NoRetry, NotAllowed
 from hexdag_lab.core.base.safe_text import safe
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.question import Ask, Question
-from hexdag_lab.core.runs.steps import EarlierSteps, StepGrant, StepIntent, StepOutcome, TurnState
+from hexdag_lab.core.runs.steps import CallReadiness, EarlierSteps, StepGrant, StepIntent, StepOutcome
 from hexdag_lab.core.runs.surroundings import RunNotice
 from hexdag_lab.model_calls.exchange import wait
 from hexdag_lab.model_calls.receipts import speaker_for_journal
@@ -371,7 +371,9 @@ class StepScope:
 
     # -- steps
 
-    def announce(self, *, withheld: str = "", turn: Callable[[], TurnState] | None = None, **fields: Any) -> StepHandle:
+    def announce(
+        self, *, withheld: str = "", turn: Callable[[], CallReadiness] | None = None, **fields: Any
+    ) -> StepHandle:
         """Announce a step. `withheld` are arguments that are sent only if people have to read them."""
         calls = self.calls
         assert calls is not None
