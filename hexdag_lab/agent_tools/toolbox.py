@@ -34,7 +34,7 @@ from hexdag_lab.agents.prompt_context import (
     proposal_text,
     unread_text,
 )
-from hexdag_lab.agents.run_inputs import RunInputs
+from hexdag_lab.agents.run_inputs import DescribedInputs
 from hexdag_lab.agents.task_operations import task_operations
 from hexdag_lab.core.base.errors import DagError, HexdagError, Refused
 from hexdag_lab.core.base.frozen import FrozenDict
@@ -340,7 +340,7 @@ class Toolbox:
 
         def make(target: Run) -> ProposalHandle:
             operations = self._operations(target)
-            inputs = RunInputs(target.state.inputs, partial(read_input, target.view))
+            inputs = DescribedInputs(target.state.inputs, partial(read_input, target.view))
             form = change_form(operations, sorted(target.dag.nodes), inputs=list(inputs))
             answer = form.model_validate({"reason": "", "steps": steps})
             change = change_of(answer, target.dag, operations, inputs=inputs)

@@ -18,9 +18,9 @@ def unread_input_warnings(view: RunView) -> list[str]:
         return []
     if not any(is_task(entry.spec) for entry in state.dag.entries.values()):
         return []
-    from hexdag_lab.agents.run_inputs import RunInputs  # most runs need nothing of prompts
+    from hexdag_lab.agents.run_inputs import DescribedInputs  # most runs need nothing of prompts
 
-    inputs = RunInputs(state.inputs, partial(read_input, view), loads_large=False)
+    inputs = DescribedInputs(state.inputs, partial(read_input, view), loads_large=False)
     unread = sorted(state.inputs.keys() - _read_inputs(state))
     return [_warning(name, planners[0], inputs[name].has_secret) for name in unread if not inputs[name].is_whole]
 
