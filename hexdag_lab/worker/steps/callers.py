@@ -34,7 +34,7 @@ ITEM = "[]"  #: in a path, stands for any position, so that a growing list stays
 
 _PLAIN = (str, bytes, Number, date, Enum, PurePath, UUID, type(None))
 
-FieldPath = tuple[str, ...]
+AttributePath = tuple[str, ...]
 
 
 def caller_of(where: Callable[..., Any], code: str) -> str:
@@ -61,11 +61,11 @@ def numbers_of(caller: str, earlier_callers: Mapping[int, str]) -> list[int]:
     return sorted(distances, key=lambda number: (distances[number], number))
 
 
-def _fields_of(where: Callable[..., Any]) -> dict[FieldPath, list[str]]:
+def _fields_of(where: Callable[..., Any]) -> dict[AttributePath, list[str]]:
     """Return the plain values that can be reached from a function, by their paths."""
-    fields = defaultdict[FieldPath, list[str]](list)
+    fields = defaultdict[AttributePath, list[str]](list)
     visited_ids = set[int]()
-    pending = deque[tuple[FieldPath, Any]]([((), where)])
+    pending = deque[tuple[AttributePath, Any]]([((), where)])
     room = MAX_VALUES
     while pending:
         path, value = pending.popleft()
