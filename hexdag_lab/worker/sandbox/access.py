@@ -221,12 +221,14 @@ def _matches(patterns: str) -> list[str]:
 
 def _read_rules(path: str, hidden: frozenset[str], above_hidden: set[str]) -> Iterator[PathRule]:
     """Landlock has no exceptions, so a folder with something hidden in it is allowed entry by entry."""
+    if path in hidden:  # also if it has hidden entries, as the lab's folder has its store beside its keys
+        return
     if path in above_hidden:
         yield PathRule(path, LIST)
         with suppress(OSError), os.scandir(path) as entries:
             for entry in entries:
                 yield from _read_rules(entry.path, hidden, above_hidden)
-    elif path not in hidden:
+    else:
         yield PathRule(path, READ)
 
 
