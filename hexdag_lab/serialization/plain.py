@@ -14,6 +14,7 @@ import json
 import re
 import struct
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from math import prod
@@ -107,7 +108,7 @@ class _Writer:
         if kind is NamedPart:
             return self.write(value.value, (*place, value.name), depth)
         if kind in (list, tuple, set, frozenset):
-            return [kind.__name__, *self._items(value, range(len(value)), place, depth)]
+            return [kind.__name__, *self._items(_in_order(value), range(len(value)), place, depth)]
         if kind is dict:
             keys = self.write(NamedPart("the keys", list(value)), place, depth + 1)
             return ["dict", keys, *self._items(value.values(), value, place, depth)]
@@ -149,6 +150,21 @@ class _Writer:
         by_column = array.ndim > 1 and abs(array.strides[0]) < abs(array.strides[-1])
         self.arrays.append(array.T if by_column else array)
         return ["array", shape, self.write(layout, place, depth + 1), by_column]
+
+
+def _in_order(items: Any) -> Any:
+    """Sort a set, whose own order differs between processes. Equal values must have equal bytes."""
+    if type(items) in (set, frozenset):
+        with suppress(ValueError, RecursionError):  # a number that is too long for `repr`, or too many levels
+            return sorted(items, key=_sort_key)
+    return items
+
+
+def _sort_key(item: Any) -> str:
+    if type(item) in (tuple, frozenset):
+        keys = [_sort_key(inner) for inner in item]
+        return f"({','.join(keys)})" if type(item) is tuple else f"{{{','.join(sorted(keys))}}}"
+    return repr(item)
 
 
 def _parts(value: Any, place: Steps) -> tuple[Any, ...]:
