@@ -6,12 +6,15 @@ of its run, and any other waits until a whole slot is free.
 
 The attempts of a run that wait for people or money keep one slot between them, which that run may use meanwhile.
 Another run would change their folder and environment, so they are given up before it gets the slot.
+
+An attempt whose agent computes shares a slot while it waits for its model, but each of its sandboxes needs a whole one.
 """
 
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Hashable
+from collections.abc import Callable, Hashable, Iterator
+from contextlib import contextmanager
 from contextvars import Context
 from dataclasses import dataclass
 from typing import NamedTuple, Protocol
@@ -130,6 +133,7 @@ class Slots:
         self._shared: dict[Hashable, set[SlotClaim]] = {}  # by run
         self._waiting: dict[Hashable, dict[SlotClaim, Waiter]] = {}  # by run, the oldest first
         self._uncounted: set[SlotClaim] = set()  # those that have left the pool
+        self._sandboxes: set[Hashable] = set()  # the slots in which one runs: a claim, or the run that shares it
         self._why_closing = ""
         self._changed = threading.Condition()
 
@@ -178,6 +182,39 @@ class Slots:
         """Return the runs that have a slot in which nothing works."""
         working = {seat.run for seat in self._whole}.union(self._shared)
         return [run for run in self._waiting if run not in working]
+
+    @contextmanager
+    def for_sandbox(self, seat: SlotClaim, stops_waiting: Callable[[], bool]) -> Iterator[None]:
+        """Wait for a slot in which an attempt can run a sandbox, or until `stops_waiting`, and keep it meanwhile.
+
+        That is the attempt's own slot, or a free one if another sandbox runs there. So a sandbox only ever waits for
+        other sandboxes, which end by themselves, and never for an attempt that might be waiting for it.
+        """
+        extra = SlotClaim(seat.function, run=seat.run)
+        slot = None
+        try:
+            while slot is None and not stops_waiting():
+                with self._changed:
+                    slot = self._changed.wait_for(lambda: self._admit_sandbox(seat, extra), POLL_INTERVAL)
+            yield
+        finally:
+            with self._changed:
+                self._sandboxes.discard(slot)
+                self.free(extra)
+
+    def _admit_sandbox(self, seat: SlotClaim, extra: SlotClaim) -> Hashable:
+        """Return the slot that a sandbox has got; None if there is no room."""
+        if len(self._sandboxes) >= self._count:  # there may be more attempts than slots: see `note_busy`
+            return None
+        slot: Hashable = (seat.run,) if seat in self._shared.get(seat.run, ()) else seat
+        if slot in self._sandboxes:
+            if not self._has_room(seat.run):
+                return None
+            slot = extra
+            self._whole.add(extra)
+            self._uncounted.add(extra)
+        self._sandboxes.add(slot)
+        return slot
 
     def only_seems_free(self, run: Hashable) -> bool:
         """Return whether a run has no room here, because of attempts that the pool no longer counts."""
