@@ -185,6 +185,9 @@ class DaskPool:
     async def submit(self, tasks: Sequence[Task], code: ReadCode) -> None:
         """Send tasks to Dask in order, or hold them back while the scheduler is unreachable."""
         self._read_code = code  # for attempts that are taken out of a stuck bundle and submitted again
+        # The lab's own workers are all on this machine, so either each has a sandbox or none has.
+        if self._up and self._connection.shared and any(map(_needs_sandbox, tasks)):
+            await self._commands.ask_for_sandboxes()
         if not self._up or not self._connection.alive:  # the watcher may not have noticed yet
             for task in tasks:
                 self._attempts.wait(task, code)
@@ -238,6 +241,10 @@ class DaskPool:
         needed_memory = first_task.memory or self._versions.worker_memory(first_task.run)
         if needed_memory and not allowed_workers:  # a restriction from `places` takes precedence over memory
             allowed_workers = self._table.with_memory(needed_memory)
+        if _needs_sandbox(first_task) and not first_task.worker:  # if no worker has one, the attempt fails and says so
+            confining = self._table.with_sandbox(first_task, self._commands.obstacles)
+            both = {address: id_ for address, id_ in allowed_workers.items() if address in confining}
+            allowed_workers = both or confining or allowed_workers
         graph, groups = self._build_graph(tasks, code)
         if not graph:  # each task has lost an input
             return
@@ -597,9 +604,13 @@ class DaskPool:
             self._put("", PoolChanged(time.time(), *offered, adapts=self._adapts))
 
 
-def _requirements(task: Task) -> tuple[frozenset[str], str, str]:
+def _requirements(task: Task) -> tuple[frozenset[str], str, str, bool]:
     """The requirements that Dask takes for a whole graph."""
-    return task.requires, task.worker, task.leaves
+    return task.requires, task.worker, task.leaves, _needs_sandbox(task)
+
+
+def _needs_sandbox(task: Task) -> bool:
+    return task.computation is not None and task.computation.sandbox is not None
 
 
 def _why(future: Any) -> str:

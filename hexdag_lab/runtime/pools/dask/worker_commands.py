@@ -48,6 +48,7 @@ class WorkerCommands:
         self._connection, self._table, self._topic, self._line = connection, table, topic, line
         self._answers: dict[str, list[tuple[str, str, int, int, LeaderAnswer]]] = {}  # worker -> answers to send next
         self._answering: set[str] = set()
+        self.obstacles: dict[str, str] = {}  #: by address: why a worker has no sandbox; empty if it has one
         self.under_way: set[asyncio.Task[Any]] = set()  #: commands that are being sent
 
     def answer(self, run: str, answer: Answer) -> None:
@@ -114,6 +115,11 @@ class WorkerCommands:
         """Why a worker cannot confine code; empty if all can, and None if no worker answers."""
         said = await self._tell(confine.obstacle)
         return next((f"on the worker at {at}, {why}" for at, why in sorted(said.items()) if why), "") if said else None
+
+    async def ask_for_sandboxes(self) -> None:
+        """Add the workers that have joined since to `obstacles`."""
+        if addresses := [address for address in self._table.workers if address not in self.obstacles]:
+            self.obstacles |= await self._tell(confine.obstacle, addresses)
 
     async def drain(self, worker: str, look: Callable[[], Awaitable[None]]) -> None:
         """Stop a worker after its running tasks. `look` updates the worker table. Raises `Refused`."""

@@ -164,6 +164,14 @@ class WorkerTable:
         # A paused worker will resume, whereas a small one would be killed again and again.
         return {address: row.id for address, row in large.items() if row.state is not WorkerState.FAILED}
 
+    def with_sandbox(self, task: Task, obstacles: Mapping[str, str]) -> dict[str, str]:
+        """The workers that have a sandbox and can run a task, as address -> id; empty if all have one, or none."""
+        if not any(obstacles.get(address) for address in self.workers):
+            return {}
+        rows = {address: row for address, row in self.workers.items() if obstacles.get(address) == ""}
+        rows = {address: row for address, row in rows.items() if row.state is not WorkerState.FAILED}
+        return {address: row.id for address, row in rows.items() if task.requires <= set(row.capabilities)}
+
     def to_take_over(self) -> list[str]:
         """The addresses of the standbys that should now replace failed workers."""
         waiting = [address for address, row in self.workers.items() if row.state is WorkerState.STANDBY]
