@@ -14,6 +14,7 @@ from dataclasses import fields, replace
 from fractions import Fraction
 
 from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.dag.answer_places import misplaced_node
 from hexdag_lab.core.dag.catalog import has_plain_params, key_of, least_cost
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.code.proposed_text.run_function import unexpected_arguments, unfilled_parameters
@@ -56,6 +57,7 @@ def examine(
     checks += _input_checks(state, rebased)
     checks += _capability_checks(state, rebased)
     checks += _agent_checks(state, rebased)
+    checks += _computing_checks(state, rebased)
     checks += subgraph_checks(state, rebased)
     if state.queue is not None:
         checks += _queue_checks(state, rebased)
@@ -168,6 +170,16 @@ def _agent_checks(state: RunState, rebased: Changeset) -> list[Check]:
             failures.append(Check("agent", False, text, name, "add the agent"))
         elif is_task(spec):
             failures += _task_checks(state, spec)
+    return failures
+
+
+def _computing_checks(state: RunState, rebased: Changeset) -> list[Check]:
+    """Return a failed check for each new node of an agent that computes, if it is a map or in a queue."""
+    analysts = {name for name, seat in state.seats.items() if seat.computes}
+    failures = []
+    for name, spec in rebased.new_specs.items():
+        if (refusal := misplaced_node([spec], analysts, is_queue=state.queue is not None)) is not None:
+            failures.append(Check(refusal.rule, False, refusal.message, name, refusal.fix))
     return failures
 
 
