@@ -183,6 +183,20 @@ def fix_for_denials(denials: Iterable[Denial], sandbox: Sandbox | None, *, allow
     """Say how to extend the present `sandbox`, or what to do instead. `allow` begins that advice."""
     names = _names_by_kind(denials)
     parts = []
+    if (wider := _widened(sandbox, names)) is not None:
+        arguments, flags = zip(*_options(wider), strict=True)
+        parts.append(f"{allow} that with hx.Sandbox({', '.join(arguments)}), or {' '.join(flags)}")
+    parts += [_WITHOUT_OPTION[kind] for kind in names if kind in _WITHOUT_OPTION]
+    return "; ".join(parts)
+
+
+def sandbox_that_allows(denials: Iterable[Denial], sandbox: Sandbox | None) -> str:
+    """Return the code of a sandbox that also allows what this one has denied; empty if none can."""
+    wider = _widened(sandbox, _names_by_kind(denials))
+    return "" if wider is None else with_reading(wider, ())
+
+
+def _widened(sandbox: Sandbox | None, names: dict[str, list[str]]) -> Sandbox | None:
     present = sandbox or Sandbox()
     wider = Sandbox(
         read=(*present.read, *names.get("file", ())),
@@ -192,11 +206,7 @@ def fix_for_denials(denials: Iterable[Denial], sandbox: Sandbox | None, *, allow
         memory=present.memory,
         shared_memory=present.shared_memory or "shared_memory" in names,
     )
-    if wider != present:
-        arguments, flags = zip(*_options(wider), strict=True)
-        parts.append(f"{allow} that with hx.Sandbox({', '.join(arguments)}), or {' '.join(flags)}")
-    parts += [_WITHOUT_OPTION[kind] for kind in names if kind in _WITHOUT_OPTION]
-    return "; ".join(parts)
+    return None if wider == present else wider
 
 
 def with_reading(sandbox: Sandbox, paths: Iterable[str]) -> str:

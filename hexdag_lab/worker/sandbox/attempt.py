@@ -8,7 +8,7 @@ import pickle
 import signal
 import sys
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing, nullcontext, suppress
 from dataclasses import replace
 from functools import lru_cache
@@ -47,7 +47,7 @@ from hexdag_lab.worker.surroundings import assigned, settings
 
 from .access import LAB_FOLDER, ReadablePaths, absolute
 from .confine import obstacle
-from .denials import LoggedRequest, Restrictions, requests_in, written
+from .denials import Restrictions, requests_in, written
 from .displays import checked_output, checked_preview
 from .exchange import Exchanged, LiveOutput, exchange
 from .job import SMALL, Job, SharedInput, sealed_input, shared
@@ -55,7 +55,7 @@ from .libraries import text_in, well_known
 from .limits import default_memory
 from .outage import is_disk_full, is_outage, wait_out
 from .reply import ChildReply, failure_without_reply, reply_of, with_disk_hint
-from .servers import variables_for, warm_server
+from .servers import WarmServer, variables_for, warm_server
 
 _MAY_BE_DENIED = (
     "the sandbox may have denied that program a file, a variable or the network, which hx.Sandbox(…) can allow; "
@@ -88,7 +88,7 @@ def execute_confined(
     send(ms.Started(time.time(), task.node, task.fence, world.worker))
     is_ours = False
     try:
-        attempt = _ConfinedAttempt(task, send, world, surroundings)
+        attempt = ConfinedAttempt(task, send, world, surroundings=surroundings)
         end = attempt.run(code, wanted)
         is_ours = attempt.lacks_key
     except Exception as error:  # this machine cannot confine, an input cannot be read, or the result cannot be stored
@@ -101,17 +101,34 @@ def execute_confined(
     return NOTHING
 
 
-class _ConfinedAttempt:
-    def __init__(self, task: Task, send: SendMessage, world: WorkerServices, surroundings: Surroundings | None) -> None:
+class ConfinedAttempt:
+    """One attempt in a child. A study uses `run`, and an agent's code the parts of it: see `scratch`.
+
+    `defaults` are values for variables that the owner has not set. `shared_inputs` are those inputs of the task that
+    the caller keeps in sealed memory. `imports` are modules that the code needs, although its text does not name them.
+    """
+
+    def __init__(
+        self,
+        task: Task,
+        send: SendMessage,
+        world: WorkerServices,
+        *,
+        surroundings: Surroundings | None = None,
+        defaults: Mapping[str, str] | None = None,
+        shared_inputs: Sequence[SharedInput] = (),
+        imports: Sequence[str] = (),
+    ) -> None:
         assert task.confined is not None
         self._task, self._confined, self._sandbox = task, task.confined, task.confined.sandbox
         self._send, self._world, self._surroundings = send, world, surroundings
-        self._environment = {**os.environ, **(surroundings.environment if surroundings else {})}
-        self._memory = (self._sandbox.memory if self._sandbox else None) or default_memory()
+        self._environment = {**(defaults or {}), **os.environ, **(surroundings.environment if surroundings else {})}
+        self.memory = (self._sandbox.memory if self._sandbox else None) or default_memory()
         self._directory = self._confined.directory or working_directory()
         self._home = os.path.abspath(self._environment.get("HOME") or Path.home())  # noqa: PTH100 (links stay)
         self._variables = variables_for(self._sandbox, self._environment)
-        self._shared: list[tuple[SharedInput, Original]] = []  # keeps their files open
+        self._shared, self._imports = list(shared_inputs), imports
+        self._sealed: list[Original] = []  # keeps their files open
         self._withheld = None if self._sandbox is None else self._withheld_by(self._sandbox)
         self._broker: Broker | None = None
 
@@ -154,7 +171,7 @@ class _ConfinedAttempt:
             raise HexdagError(f"worker {self._world.worker} cannot confine code: {obstacle()}")
         broker = self._broker = self._open_broker()
         with nullcontext() if broker is None else closing(broker):
-            got = self._exchange(pickle.dumps(self._job(code), protocol=5), wanted)
+            got = self.run_child(code, wanted)
         if got.withdrawn:
             return ms.Lost(time.time(), self._task.node, self._task.fence, "it was withdrawn")
         return self._end_by_broker(got.seconds) or self._end_of(got)
@@ -178,8 +195,8 @@ class _ConfinedAttempt:
         task, worker = self._task, self._world.worker
         reply, requests = reply_of(got), requests_in(got.requests)
         if reply is None:
-            failure = failure_without_reply(got, task.timeout, self._memory, str(task.params.get(SOURCE, "")))
-            failed = self._failed(failure, got.seconds, got.printed.json().encode(), requests)
+            failure = failure_without_reply(got, task.timeout, self.memory, str(task.params.get(SOURCE, "")))
+            failed = self._failed(failure, got.seconds, got.printed.json().encode(), got)
             if got.code == -signal.SIGALRM and self._is_race():  # see `FirstFoldRule.seconds`
                 return replace(failed, first_fold=FirstFoldResult("time", None, got.seconds))
             return failed
@@ -187,7 +204,7 @@ class _ConfinedAttempt:
         if reply.report.end == "skipped":
             return ms.Skipped(time.time(), task.node, task.fence, seconds, reply.report.message[:MAX_MESSAGE])
         if reply.report.end == "failed":
-            failed = self._failed(reply.report.failure(self._sandbox), seconds, reply.output, requests)
+            failed = self._failed(reply.report.failure(self._sandbox), seconds, reply.output, got)
             if reply.report.first_fold is None or not self._is_race():
                 return failed
             return replace(failed, first_fold=FirstFoldResult(*reply.report.first_fold))
@@ -218,10 +235,14 @@ class _ConfinedAttempt:
         rule = self._confined.first_fold
         return rule is not None and rule.kind == "race"
 
-    def _failed(self, failure: Failure, seconds: float, output: bytes, requests: list[LoggedRequest]) -> ms.Failed:
-        denied: tuple[Denial, ...] = ()
-        if self._withheld is not None:
-            denied = self._withheld.denials(requests, _error_text(failure, output))
+    def denials(self, got: Exchanged, failure: Failure, output: bytes) -> tuple[Denial, ...]:
+        """Return what the sandbox has denied a child that has failed."""
+        if self._withheld is None:
+            return ()
+        return self._withheld.denials(requests_in(got.requests), _error_text(failure, output))
+
+    def _failed(self, failure: Failure, seconds: float, output: bytes, got: Exchanged) -> ms.Failed:
+        denied = self.denials(got, failure, output)
         is_withheld = any(denial.kind == "file" and denial.name in failure.message for denial in denied)
         if is_withheld and failure.kind == "FileNotFoundError":  # the file is absent only from the stand-in
             failure = replace(failure, kind="PermissionError", types=("PermissionError", *failure.types[1:]))
@@ -232,15 +253,24 @@ class _ConfinedAttempt:
         failure = replace(failure, output=self._output(output))
         return ms.Failed(time.time(), self._task.node, self._task.fence, seconds, failure, self._world.worker, denied)
 
-    def _exchange(self, job: bytes, wanted: Callable[[], bool]) -> Exchanged:
-        """Runs `job` in a child of the fork server. Tries three times, the last without preloaded modules."""
+    def warm_up(self) -> None:
+        """Start the fork server if there is none, without waiting for it."""
+        with suppress(OSError):  # `run_child` tries again, and says what is wrong
+            self._server(self._confined.preload)
+
+    def _server(self, preload: Sequence[str]) -> WarmServer:
+        return warm_server(preload, self._environment, self._sandbox, self._home, self._allowed_in_home())
+
+    def run_child(self, code: bytes, wanted: Callable[[], bool]) -> Exchanged:
+        """Run the code in a child of the fork server. Tries three times, the last without preloaded modules."""
+        job = pickle.dumps(self._job(code), protocol=5)
         # A server may end just when it is asked, and a module that it imports may crash it.
-        imports = (self._confined.preload, well_known(text_in(self._task.params)))
+        imports = (self._confined.preload, (*well_known(text_in(self._task.params)), *self._imports))
         door = None if self._broker is None else self._broker.door
         for preload, more in (imports, imports, ((), ())):
-            server = warm_server(preload, self._environment, self._sandbox, self._home, self._allowed_in_home())
+            server = self._server(preload)
             show = LiveOutput(self._task, _ignore if self._confined.is_silent else self._send).write
-            got = exchange(server, job, self._task.timeout, self._memory, wanted, more, show, door)
+            got = exchange(server, job, self._task.timeout, self.memory, wanted, more, show, door)
             if got.code is None and not got.withdrawn:
                 server.ended.wait(1.0)  # so that the next attempt gets a new one
             if got.pid is not None or got.withdrawn:
@@ -279,7 +309,7 @@ class _ConfinedAttempt:
             readable=None if self._withheld is None else self._withheld.readable,
             home=self._home,
             threads=self._world.threads.share() if self._world.threads else ALL,
-            shared=tuple(given for given, _ in self._shared),
+            shared=tuple(self._shared),
             has_broker=self._broker is not None,
             stand_ins=self._stand_ins(),
             assigned=assignments,
@@ -301,10 +331,13 @@ class _ConfinedAttempt:
         return rule and rule._replace(predictions=self._inline(rule.predictions, "earlier predictions"))
 
     def _input(self, wanted: Input) -> Input:
+        if any(given.kept is wanted.kept for given in self._shared):
+            return wanted
         with suppress(HexdagError, OSError):  # `_inline` says what is wrong
             original = sealed_input(wanted.kept, self._world.fetch, self._world.recent)
             if wanted.kept and original and (given := shared(wanted.kept, original)):
-                self._shared.append((given, original))
+                self._shared.append(given)
+                self._sealed.append(original)
                 return wanted
         return wanted._replace(kept=self._inline(wanted.kept, f"the input {wanted.up or wanted.param!r}"))
 

@@ -55,7 +55,7 @@ from hexdag_lab.worker.unnamed_code import compile_without_files
 from . import landlock, libraries, private_folders, seccomp
 from .access import EditableFinder, path_rules
 from .confine import confine_files
-from .job import CRASH, REQUESTS, SIZES, SMALL, Job, SharedInputs
+from .job import CRASH, REQUESTS, SIZES, SMALL, Job, PlainResult, SharedInputs
 from .landlock import WRITE, PathRule
 from .libc import PR_SET_PDEATHSIG, prctl
 from .limits import MOST_FILE, MOST_RESULT
@@ -267,6 +267,9 @@ class _Reply:
 
     def _hold(self, value: Any) -> UncopiedValue:
         """Measure and encode the result, before a preview can change it."""
+        if type(value) is PlainResult:
+            self._report["codec"], self._result = "plain", value.data
+            return UncopiedValue(None, values.INLINE + 1)
         compared = value
         if self._confined.metric is not None:
             numbers = numbers_of(value, self._confined.metric)

@@ -61,6 +61,12 @@ class Job(NamedTuple):
     assigned: tuple[AssignedSetting, ...] = ()
 
 
+class PlainResult(NamedTuple):
+    """What a node in a child returns if it has written its result as plain data itself."""
+
+    data: bytes
+
+
 # -- Hands large inputs to a child without a copy: the worker keeps them in sealed memory, which the child maps.
 # The child opens that memory through /proc before it is confined. Nobody can change it, and the worker unpickles
 # nothing.

@@ -1,31 +1,51 @@
 """`Scratch`: runs an agent's code on the inputs of its node, each time in a new confined process.
 
 This process never runs that code, and never unpickles what comes back. It reads only plain data.
+
+What goes wrong is one of two things. An error of the code, which includes a limit that it has exceeded, is part of the
+`Outcome`, and its model can learn from it. A fault of the machine is raised, because no other code would mend it.
 """
 
 from __future__ import annotations
 
-import json
+import re
+import threading
 from base64 import b64decode
-from collections.abc import Mapping
+from collections.abc import Callable, Iterable, Mapping
+from contextlib import AbstractContextManager, nullcontext
+from functools import cache
 from hashlib import sha256
 from typing import Any, NamedTuple
 
-from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.errors import HexdagError, NoRetry, SchemaError
+from hexdag_lab.core.base.wording import size
+from hexdag_lab.core.dag.answer_places import refusal_of_place
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.wiring import MANY
-from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.runs.attempt import Input, Task
-from hexdag_lab.core.runs.run import Failure
-from hexdag_lab.core.runs.sandbox import Confined
-from hexdag_lab.core.runs.value import DATA_CODECS, ValueRef
+from hexdag_lab.core.runs.failure import Failure
+from hexdag_lab.core.runs.sandbox import Confined, describe_denials, sandbox_that_allows
 from hexdag_lab.pickling.ship import pack
-from hexdag_lab.serialization import stored
+from hexdag_lab.serialization import plain
 from hexdag_lab.serialization.picture import Picture
+from hexdag_lab.support.stopped import Stopped
+from hexdag_lab.worker.process.shared_loop import off_the_loop
 from hexdag_lab.worker.services import WorkerServices
 
-from .attempt import execute_confined
-from .scratch_child import call_function, run_cell
+from . import confine
+from .attempt import ConfinedAttempt
+from .displays import checked_output
+from .exchange import Exchanged
+from .outage import is_disk_full
+from .reply import ChildReply, failure_without_reply, reply_of
+from .scratch_child import CODE_ERROR, call_function, run_cell
+from .scratch_inputs import ScratchInput, prepare_input
+
+#: With another seed, `list(set(…))` has another order, and a rerun would seem to have a new result.
+_REPEATABLE = {"PYTHONHASHSEED": "0"}
+_DRAWS = re.compile(r"\.(?:plot|hist|boxplot)\b")  #: pandas imports Matplotlib for these
+_UNREADABLE_INPUT = re.compile(r"cannot read the result of (.+?): ")  #: the child takes each input for a result
+_INVALID_REPLY = "RuntimeError: the code has written to the sandbox's channel; write only to files that it has opened"
 
 
 class SandboxFault(HexdagError):
@@ -43,93 +63,187 @@ class Outcome(NamedTuple):
 
 
 class Scratch:
-    """The sandbox of one attempt. `values` are the inputs that the code may get, by name."""
+    """The sandbox of one attempt. `values` are the inputs that the code may get, by name. Any thread may use it.
+
+    Make it before any model is called. It raises if this worker cannot run the code, and else warms the server up.
+    """
 
     def __init__(self, task: Task, services: WorkerServices, values: Mapping[str, Any]) -> None:
         assert task.computation is not None
         self._task, self._computation = task, task.computation
-        self._blobs: dict[str, bytes] = {}  # what is only needed here stays out of the lab's store
-        self._lab_fetch = services.fetch
-        self._services = services._replace(keep=self._keep, fetch=self._fetch)
-        self._inputs = {name: self._reference_to(name, value) for name, value in values.items()}
+        self._services, self._values = services, values
+        self._inputs: dict[str, ScratchInput] = {}  # prepared at their first use, since tries that replay need none
+        self._lock = threading.Lock()
+        if task.each is not None:  # its agent was added again with `python=True`, after the map had been accepted
+            raise NoRetry(refusal_of_place(task.node, task.proposer, is_queue=False))
+        with off_the_loop():
+            self._check_worker()
+            self._attempt_for(run_cell, {}, {}).warm_up()
 
     def run_cell(self, source: str) -> Outcome:
         """Run a text like a notebook's cell, with the inputs as its variables."""
-        return self._run(NodeSpec("python", run_cell, params={"source": source}), self._inputs)
+        return self._run(run_cell, {"source": source}, self._values)
 
     def call_function(self, source: str, name: str, parameters: tuple[str, ...]) -> Outcome:
         """Call the function that a text defines, with the inputs that it has parameters for."""
-        inputs = {parameter: self._inputs[parameter] for parameter in parameters if parameter in self._inputs}
-        return self._run(NodeSpec("python", call_function, params={"source": source, "name": name}), inputs)
+        names = [parameter for parameter in parameters if parameter in self._values]
+        return self._run(call_function, {"source": source, "name": name}, names)
 
-    def _reference_to(self, name: str, value: Any) -> ValueRef:
-        for given in self._task.inputs:
-            given_name = given.up if given.param == MANY else given.param
-            if given_name == name and given.kept is not None and given.kept.where != "pool":
-                return given.kept
-        return stored.keep(value, self._keep)
+    def _check_worker(self) -> None:
+        obstacle = "" if self._computation.sandbox is None else confine.obstacle()
+        if not obstacle:
+            return
+        node, agent = self._task.node, self._task.proposer
+        cause = obstacle.partition("; ")[0]
+        text = f"{node} needs a sandbox for the code of {agent}, and worker {self._services.worker} has none: {cause}"
+        fix = f"Use workers on Linux 5.13 or later, or add {agent} with sandbox=False, which runs its code unconfined"
+        if self._computation.is_answered:  # an answer keeps its sandbox
+            fix += f". Then ask for a new answer: run.steer({node!r}, 'Answer again')"
+        raise NoRetry(SandboxFault(f"{text}. {fix}"))
 
-    def _keep(self, data: bytes) -> str:
-        digest = sha256(data).hexdigest()
-        self._blobs[digest] = data
-        return digest
+    # -- to the child
 
-    def _fetch(self, digest: str) -> bytes:
-        return self._blobs[digest] if digest in self._blobs else self._lab_fetch(digest)
+    def _run(self, function: Callable[..., Any], params: dict[str, str], names: Iterable[str]) -> Outcome:
+        with off_the_loop(), self._slot():
+            if not self._is_wanted():
+                raise Stopped
+            try:
+                inputs = {name: self._input(name) for name in names}
+                attempt = self._attempt_for(function, params, inputs)
+                got = attempt.run_child(_packed(function), self._is_wanted)
+            except (HexdagError, OSError) as error:
+                raise self._fault(str(error)) from error
+            if got.withdrawn:
+                raise Stopped
+            return self._outcome_of(got, attempt)
 
-    def _run(self, spec: NodeSpec, inputs: Mapping[str, ValueRef]) -> Outcome:
-        code = pack(spec)
-        reports: list[Any] = []
-        task = self._confined_task(spec, code, inputs)
-        execute_confined(task, code, reports.append, self._services, wanted=self._is_wanted)
-        return self._outcome_of(reports[-1])
+    def _slot(self) -> AbstractContextManager[None]:
+        seat = self._services.seat
+        if seat is None or seat.slots is None:
+            return nullcontext()
+        return seat.slots.for_sandbox(seat, stops_waiting=lambda: not self._is_wanted())
 
-    def _confined_task(self, spec: NodeSpec, code: bytes, inputs: Mapping[str, ValueRef]) -> Task:
+    def _is_wanted(self) -> bool:
+        seat, withdrawal = self._services.seat, self._services.withdrawal
+        if seat is not None and seat.is_freed:  # the attempt has ended, and left this thread behind
+            return False
+        return withdrawal is None or not withdrawal.is_requested
+
+    def _input(self, name: str) -> ScratchInput:
+        with self._lock:
+            if name not in self._inputs:
+                self._inputs[name] = prepare_input(name, self._values[name], self._task, self._services)
+            return self._inputs[name]
+
+    def _attempt_for(
+        self, function: Callable[..., Any], params: dict[str, str], inputs: Mapping[str, ScratchInput]
+    ) -> ConfinedAttempt:
         own = self._task
-        return Task(
+        task = Task(
             run=own.run,
             node=own.node,
             fence=own.fence,
             attempt=own.attempt,
             version=own.version,
             sees=own.sees,
-            code=sha256(code).hexdigest(),
-            params=spec.data,
-            inputs=tuple(Input(MANY, name, 0, reference) for name, reference in inputs.items()),
+            code=sha256(_packed(function)).hexdigest(),
+            params=params,
+            inputs=tuple(Input(MANY, name, 0, given.reference) for name, given in inputs.items()),
             collector="inputs",
             timeout=self._computation.seconds,
             site=own.site,
             confined=Confined(own.run, self._computation.sandbox, preload=("pandas",), plain=True),
         )
+        return ConfinedAttempt(
+            task,
+            lambda message: None,
+            self._services,
+            defaults=_REPEATABLE,
+            shared_inputs=[given.shared for given in inputs.values() if given.shared is not None],
+            imports=("matplotlib",) if _DRAWS.search(params.get("source", "")) else (),
+        )
 
-    def _is_wanted(self) -> bool:
-        withdrawal = self._services.withdrawal
-        return withdrawal is None or not withdrawal.is_requested
+    # -- from the child
 
-    def _outcome_of(self, end: ms.Message) -> Outcome:
-        if isinstance(end, ms.Succeeded):
-            printed, plots = self._output_of(end.output)
-            return Outcome(printed, plots, self._read(end.result), "", end.seconds)
-        if not isinstance(end, ms.Failed):
-            raise SandboxFault("the sandbox was stopped before the code had ended")
-        if end.failure.retry_after is not None:
-            raise SandboxFault(end.failure.message)
-        printed, plots = self._output_of(end.failure.output)
-        return Outcome(printed, plots, None, _error_text(end.failure), end.seconds)
+    def _outcome_of(self, got: Exchanged, attempt: ConfinedAttempt) -> Outcome:
+        if got.code is None:
+            raise self._fault("the process that supervises the sandbox has died; run the node again")
+        reply = reply_of(got)
+        output = got.printed.json().encode() if reply is None else reply.output
+        value = None
+        if reply is None:
+            error = self._why_stopped(got, attempt.memory)
+        elif reply.report.end == "succeeded":
+            value, error = _value_in(reply)
+        else:
+            error = self._error_in(reply, got, attempt)
+        if error and is_disk_full():
+            raise self._fault("its temporary folder is full; free some space, and run the node again")
+        seconds = got.seconds if reply is None else min(reply.report.seconds, got.seconds)
+        return Outcome(*_prints_and_plots(output), value, error, seconds)
 
-    def _read(self, reference: ValueRef) -> Any:
-        if reference.codec not in DATA_CODECS:  # the child may claim any codec, and a pickle can run code
-            raise SandboxFault("the sandbox has sent a result that is not plain data")
-        return stored.read(reference, self._fetch)
+    def _why_stopped(self, got: Exchanged, memory: int) -> str:
+        seconds = self._computation.seconds
+        if got.limit == "time":
+            fix = "make it faster. The owner can allow more with the task's timeout="
+            return f"TimeoutError: the code has run out of time, and was stopped after {seconds:g} s; {fix}"
+        if got.limit == "memory":
+            fix = "use less. The owner can allow more with the agent's sandbox=hx.Sandbox(memory=…)"
+            return f"MemoryError: the code has run out of memory, and was stopped at {size(memory)}; {fix}"
+        return str(failure_without_reply(got, seconds, memory, ""))
 
-    def _output_of(self, reference: ValueRef | None) -> tuple[str, tuple[Picture, ...]]:
-        items = [] if reference is None else json.loads(reference.inline or self._fetch(reference.sha256))
-        printed = "".join(item.get("text") or "" for item in items)
-        images = (item.get("data", {}).get("image/png") for item in items)
-        return printed, tuple(Picture(b64decode(image)) for image in images if image)
+    def _error_in(self, reply: ChildReply, got: Exchanged, attempt: ConfinedAttempt) -> str:
+        """Return the error that the code has raised, with what the sandbox has denied it."""
+        failure = reply.report.failure(None)
+        denials = attempt.denials(got, Failure("Error", failure.message), reply.output)
+        advice = ""
+        if denials:
+            advice = f"; {describe_denials(denials)}"
+            if wider := sandbox_that_allows(denials, self._computation.sandbox):
+                advice += f", which only the owner can allow, with the agent's sandbox={wider}"
+        if failure.kind == CODE_ERROR:
+            return failure.message + advice
+        if "MemoryError" in failure.types:
+            return str(failure)
+        raise self._fault(_why_not_begun(failure.message, advice))
+
+    def _fault(self, reason: str) -> SandboxFault:
+        return SandboxFault(f"the sandbox of {self._task.node} has failed on worker {self._services.worker}: {reason}")
 
 
-def _error_text(failure: Failure) -> str:
-    """An error with the frames of the agent's own code."""
-    frames = [line for line in failure.trace.splitlines() if line.startswith('  File "<code>"')]
-    return "\n".join([*frames, str(failure)])
+@cache
+def _packed(function: Callable[..., Any]) -> bytes:
+    # Without `preview=False`, the child would spend time on a preview that nobody reads. With it, it shows no figures.
+    return pack(NodeSpec("python", function, preview=None if function is run_cell else False))
+
+
+def _why_not_begun(message: str, advice: str) -> str:
+    """The sandbox could not be prepared, or an input cannot be loaded in it, as when its class is in a denied file."""
+    unreadable = _UNREADABLE_INPUT.match(message)
+    if unreadable is None:
+        return message + advice
+    reason = advice or f": {message[unreadable.end() :]}"
+    return f"the input {unreadable[1]} cannot be loaded in it{reason}. Or pass its content as plain data or a table"
+
+
+def _value_in(reply: ChildReply) -> tuple[Any, str]:
+    """Return the value of a reply, or an error. Whichever codec the child claims, only plain data is read."""
+    try:
+        return plain.loads(reply.result), ""
+    except SchemaError:
+        return None, _INVALID_REPLY
+
+
+def _prints_and_plots(output: bytes) -> tuple[str, tuple[Picture, ...]]:
+    texts, plots = [], []
+    for item in checked_output(output):
+        if "stream" in item:
+            texts.append(item["text"])
+        elif "image/png" not in item["data"]:
+            texts.append(item["data"]["text/plain"] + "\n")
+        else:
+            try:
+                plots.append(Picture(b64decode(item["data"]["image/png"])))
+            except SchemaError:
+                texts.append("a picture is not shown, because it is no PNG file\n")
+    return "".join(texts), tuple(plots)

@@ -4,43 +4,96 @@ from __future__ import annotations
 
 import ast
 import linecache
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Any
 
-from hexdag_lab.serialization.picture import Picture
+from hexdag_lab.core.runs.failure import Failure
+from hexdag_lab.serialization import plain
+from hexdag_lab.support.open_figures import close
+from hexdag_lab.worker.cell import figures
+from hexdag_lab.worker.cell.recording import current
+from hexdag_lab.worker.failures import FRAME, ExplainedFailure, failure_of, frames_in
+
+from .job import PlainResult
+from .scratch_results import encode_result
 
 FILE = "<code>"
+CODE_ERROR = "CodeError"  #: the kind of a failure whose message is an error of the code, as its model gets it
+MAX_TRACE, MAX_MESSAGE = 3000, 3000  #: characters
+#: Without a terminal, pandas would show only the columns that fit into 80 characters.
+_TABLE_OPTIONS = {"max_rows": 60, "min_rows": 10, "max_columns": 40, "width": 240, "max_colwidth": 80}
 
 
-def run_cell(source: str, inputs: dict[str, Any]) -> None:
-    """Run a text like a notebook's cell, and print the value of its last line."""
-    tree = _parse(source)
-    last_line = tree.body.pop() if tree.body and isinstance(tree.body[-1], ast.Expr) else None
-    variables = {"__name__": "__main__", **inputs}
-    exec(compile(tree, FILE, "exec"), variables)
-    if isinstance(last_line, ast.Expr):
-        value = eval(compile(ast.Expression(last_line.value), FILE, "eval"), variables)
-        if value is not None:
-            print(repr(value))
+def run_cell(source: str, inputs: dict[str, Any]) -> PlainResult:
+    """Run a text like a notebook's cell, and show the value of its last line."""
+    if (pandas := sys.modules.get("pandas")) is not None:
+        for option, value in _TABLE_OPTIONS.items():
+            pandas.set_option(f"display.{option}", value)
+    with _describing_errors():
+        tree = _parse(source)
+        last_line = tree.body.pop() if tree.body and isinstance(tree.body[-1], ast.Expr) else None
+        variables = {**inputs, "__name__": "__main__"}
+        exec(_compile(tree, "exec"), variables)
+        if isinstance(last_line, ast.Expr):
+            _show(eval(_compile(ast.Expression(last_line.value), "eval"), variables))
+    return PlainResult(plain.dumps(None))
 
 
-def call_function(source: str, name: str, inputs: dict[str, Any]) -> Any:
+def call_function(source: str, name: str, inputs: dict[str, Any]) -> PlainResult:
     """Call the function that a text defines. The inputs exist only as its parameters."""
-    variables: dict[str, Any] = {"__name__": "answer"}
-    exec(compile(_parse(source), FILE, "exec"), variables)
-    return as_result(variables[name](**inputs))
-
-
-def as_result(value: Any) -> Any:
-    """Return a value in a form that can leave the sandbox."""
-    if type(value).__module__.startswith("matplotlib."):
-        return Picture.from_figure(value)
-    if type(value) is dict:
-        return {key: as_result(item) for key, item in value.items()}
-    if type(value) in (list, tuple):
-        return type(value)(map(as_result, value))
-    return value
+    with _describing_errors():
+        variables: dict[str, Any] = {"__name__": "__main__"}
+        exec(_compile(_parse(source), "exec"), variables)
+        return PlainResult(encode_result(variables[name](**inputs)))
 
 
 def _parse(source: str) -> ast.Module:
     linecache.cache[FILE] = (len(source), None, source.splitlines(keepends=True), FILE)  # for tracebacks
     return ast.parse(source, FILE)
+
+
+def _compile(tree: ast.Module | ast.Expression, mode: str) -> Any:
+    return compile(tree, FILE, mode, dont_inherit=True)  # or the code would get this module's `__future__` import
+
+
+def _show(value: Any) -> None:
+    figure, recording = figures.figure_of(value), current.get()
+    if figure is not None and recording is not None:  # pyplot may not know it, and then would not show it
+        if not figures.was_shown(figure, recording):
+            figures.show(figure, recording)
+        close(figure)
+    elif value is not None:
+        print(_bounded_repr(value))
+
+
+def _bounded_repr(value: Any) -> str:
+    """Tables and arrays shorten themselves, but the text of a long list could exceed what the code may print."""
+    text = repr(value)
+    if len(text) <= 2 * MAX_MESSAGE:
+        return text
+    return f"{text[:MAX_MESSAGE]}\n… {len(text) - 2 * MAX_MESSAGE:,} characters are cut …\n{text[-MAX_MESSAGE:]}"
+
+
+@contextmanager
+def _describing_errors() -> Iterator[None]:
+    """Mark what the code raises as its own error. Any other failure of this process is a fault of the machine."""
+    try:
+        yield
+    except BaseException as error:
+        raise ExplainedFailure(Failure(CODE_ERROR, _describe(error))) from None
+
+
+def _describe(error: BaseException) -> str:
+    """Return an error after the lines of the agent's own code that have led to it."""
+    failure = failure_of(error)
+    own_parts = [part for part in frames_in(failure.trace) if f'"{FILE}"' in part or not FRAME.match(part)]
+    trace = "".join(own_parts)[-MAX_TRACE:]
+    if isinstance(error, SyntaxError) and error.filename == FILE and error.text:
+        trace += f'  File "{FILE}", line {error.lineno}\n    {error.text.strip()[:MAX_MESSAGE]}\n'
+    if isinstance(error, SystemExit):
+        return f"{trace}SystemExit: the code has called exit({failure.message[:100]}); let it run to its end instead"
+    if isinstance(error, MemoryError):
+        return f"{trace}MemoryError: {failure.message[:MAX_MESSAGE] or 'the code has run out of memory'}; use less"
+    return f"{trace}{str(failure)[:MAX_MESSAGE]}"
