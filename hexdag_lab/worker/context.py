@@ -39,6 +39,8 @@ from hexdag_lab.model_calls.recorder import current_recorder
 from hexdag_lab.pickling.ship import pack
 from hexdag_lab.pickling.tool_marks import with_tools
 from hexdag_lab.scores.metrics import LONGEST_NAME, NAMES, Metrics, number_of, numbers_in
+from hexdag_lab.serialization import preview as previewing
+from hexdag_lab.serialization import values
 
 from .failures import MAX_MESSAGE
 from .planning import decision_in_study, portable_digest, with_current_code
@@ -318,6 +320,10 @@ class RunContext:
         :meta private:"""
         self._scope.raise_if_ended()
         task = self.task
+        if self._scope.attempt.is_private:
+            tried = replace(tried, preview=values.encode(previewing.NONE._asdict()))
+        if task.computation is not None and task.computation.is_hidden:  # the description has rows
+            answer = replace(answer, inputs_text="")
         # A later attempt that replays the conversation finds the same proposal.
         content = sha256(answer.identity()).hexdigest()[:12]
         id_ = self._earlier.proposal_id(_key(f"answer-{task.sees}-{answer.number}-{content}"))

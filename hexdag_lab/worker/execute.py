@@ -21,7 +21,7 @@ from hashlib import sha256
 from numbers import Integral
 from typing import Any, NamedTuple
 
-from hexdag_lab.core.base.errors import HexdagError, SchemaError
+from hexdag_lab.core.base.errors import HexdagError, NoRetry, Refused, SchemaError
 from hexdag_lab.core.dag.node import DIGEST, SOURCE, TEXT_PARAMS
 from hexdag_lab.core.dag.wiring import MANY
 from hexdag_lab.core.machine import messages as ms
@@ -218,6 +218,8 @@ class _Attempt:
                 recording_loading(self._calls, services),
             ):
                 loaded, params, classes = prepare_code(loaded, task, services)
+            if task.computation is not None and task.computation.is_hidden:  # an agent's code may hand on any row
+                loaded = loaded._replace(preview=False)
 
             # 2. Read the inputs, and what earlier attempts have saved.
             with imports, made_of(classes):  # objects in the inputs become instances of the node's own classes
@@ -534,6 +536,9 @@ def _call_node(
     """Call the node's function, with its `when=`, timeout and validation; or its `on_error`, after a failure."""
     if task.failure is not None:  # the node has failed for good, and this attempt is only for `on_error`
         return _call_on_error(loaded, task, arguments, ctx, services)
+    if task.computation is not None and task.computation.refusal:
+        fix = f'to get another, say what you want: run.steer({task.node!r}, "…")'
+        raise NoRetry(Refused(task.computation.refusal, rule="answer", fix=fix))
     watch.expect(loaded.fn, arguments)  # notes the files that the code and the arguments mention
     offer_helpers(loaded.fn)  # lets the processes that the node starts find its helper functions
     arguments = validated_input(loaded, task, arguments)

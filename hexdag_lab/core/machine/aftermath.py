@@ -45,8 +45,7 @@ def follow_proposals(step: Step) -> None:
 
 def follow_answers(step: Step) -> None:
     """Bring the open answers of agents that compute up to date with their nodes."""
-    state = step.state
-    if state.open and any(seat.computes for seat in state.seats.values()):
+    if any(seat.computes for seat in step.state.seats.values()):
         answers.follow_nodes(step)
 
 

@@ -151,7 +151,7 @@ def _follow_up_proposals(step: Step, old_state: RunState, message: ms.Message) -
     # One proposal's end may change the others. The handler of `Dispatch` has seen to that itself.
     if step.state.proposals is not old_state.proposals and not isinstance(message, ms.Dispatch):
         aftermath.follow_proposals(step)
-    if step.state.nodes is not old_state.nodes:
+    if step.state.open and step.state.nodes is not old_state.nodes:
         aftermath.follow_answers(step)
     # In a queue with groups, a new message may outdate a call of a tool that waits for approval.
     if old_state.queue is not None and old_state.queue.terms.group:

@@ -23,6 +23,8 @@ class Computation(NamedTuple):
     seconds: float  #: for each run of the code
     inputs: FrozenDict[InputMark]  #: all that the code may get, by name
     objections: FrozenDict[str]  #: for each answer that was sent back, by the id of its proposal: the voters' reasons
+    refusal: str = ""  #: why the task has to fail, such as a person's rejection of its answer
+    is_hidden: bool = False  #: the node or one above it has `preview=False`, so its result has no preview either
 
 
 class AnswerAbove(NamedTuple):

@@ -172,6 +172,8 @@ def describe_weightless_owner(state: RunState, proposal: Proposal) -> str:
     # Agents may reject it before the owner has seen it, so a rejected one says so too.
     if not (is_weightless and is_by_weight) or proposal.state not in (ProposalState.OPEN, ProposalState.REJECTED):
         return ""
+    if proposal.is_answer:  # the owner decides on it whenever the majority cannot
+        return ""
     assert electorate is not None
     # The ballots of others are left out, because they may be sealed.
     own_yes = {state.owner: Ballot(Choice.APPROVE, voter=state.owner, at=state.at)}

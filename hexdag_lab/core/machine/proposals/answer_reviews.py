@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import NamedTuple
 
 from hexdag_lab.core.dag.answer import Answer
@@ -76,8 +77,13 @@ def objections_to(proposal: Proposal) -> str:
     return "\n".join(f"{ballot.voter}: {ballot.reason.strip() or 'gave no reason'}" for ballot in ballots)
 
 
-def why_task_fails(proposal: Proposal) -> str:
-    """Return why the end of an answer fails its task; empty if the task goes on."""
+def refusal_among(proposals: list[Proposal], question: str, notes: Sequence[str]) -> str:
+    """Return why one of a task's decided answers fails it; empty if none does. A later note asks for a new answer."""
+    refusals = (_why_task_fails(proposal) for proposal in proposals if answer_in(proposal).is_for(question, notes))
+    return next(filter(None, refusals), "")
+
+
+def _why_task_fails(proposal: Proposal) -> str:
     if proposal.state is ProposalState.WITHDRAWN:
         return f"its answer was withdrawn: {proposal.why}"
     if proposal.state is not ProposalState.REJECTED or objections_to(proposal):

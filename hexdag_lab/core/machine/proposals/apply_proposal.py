@@ -230,12 +230,17 @@ def apply_change(step: Step, id_: str, by: str) -> None:
         proposal = replace(proposal, changeset=final_change)
 
     effect, checks = examine(step.state, final_change, id_, step.at, proposal)
-    failed_checks = [check for check in checks if not check.ok]
+    failed_checks = [check for check in checks_that_bind(proposal, checks) if not check.ok]
     if failed_checks:
         return reject_since_vote(step, id_, failed_checks[0])
     if new_vote := _needed_new_vote(step, proposal, final_change, effect):
         return _restart_vote(step, proposal, final_change, new_vote.why, asks=new_vote.voters)
     return _commit_version(step, proposal, final_change, effect, by)
+
+
+def checks_that_bind(proposal: Proposal, checks: tuple[Check, ...]) -> tuple[Check, ...]:
+    """Leave out the budget's check for an answer. It looks like a second run of its node, but the work is paid."""
+    return tuple(check for check in checks if not (proposal.is_answer and check.rule == "budget"))
 
 
 def _restart_vote(

@@ -30,7 +30,7 @@ from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.core.votes.policy import Electorate
 
 from . import answers
-from .apply_proposal import apply_change, reject_since_vote, relieve, still_awaited_nodes, voters
+from .apply_proposal import apply_change, checks_that_bind, reject_since_vote, relieve, still_awaited_nodes, voters
 from .checks import cap_checks, examine
 from .deciders import rule_checks, say_changes, who_loses_a_say
 from .electorate import electorate_of_change, electorate_of_increase, electorate_of_rules, plain_electorate
@@ -93,6 +93,12 @@ class _GraphChange(ProposalKind):
 
 
 class _Answer(_GraphChange):
+    def check(self, state: RunState) -> Proposal | Conflict | None:
+        proposal = super().check(state)
+        if not isinstance(proposal, Proposal):
+            return proposal
+        return replace(proposal, checks=checks_that_bind(proposal, proposal.checks))
+
     def check_caps(self, state: RunState, proposer: Seat) -> list[Check]:
         """Caps limit what an agent starts by itself. It was asked for its answer, and `MAX_ANSWERS` limits those."""
         return []

@@ -103,6 +103,9 @@ def refusal_to_try(state: RunState, m: ms.TryOut, at: float) -> Refused | None:
         text = f"{proposal.id} is {proposal.state}, and only an open proposal that changes the graph can be {verb}"
         fix = "vote on it as it is" if proposal.state is ProposalState.OPEN else "propose it again"
         return AlreadyDecided(text, rule="decided", fix=fix)
+    if proposal.is_answer:  # another trial would replace the result on which others have voted
+        text = f"{proposal.id} is an answer, whose code has run already"
+        return Refused(text, rule="nothing-to-try", fix="see p.proposed_answer.result, and vote on it")
     if proposal.changeset.noted:
         return Refused(f"{proposal.id} is a note, and has no code to try", rule="nothing-to-try", fix="vote on it")
     if m.seen and m.seen != proposal.seen:
