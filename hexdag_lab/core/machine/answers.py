@@ -12,15 +12,12 @@ from hexdag_lab.core.dag.dag import Dag, Entry
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.tasks import TITLE, is_task
 from hexdag_lab.core.dag.wiring import MANY
-from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.runs.computation import TRY_SECONDS, AnswerAbove, Computation
 from hexdag_lab.core.runs.inputs import names_no_input, taken_by_parameter
 from hexdag_lab.core.runs.sandbox import Sandbox
-from hexdag_lab.core.votes.ballot import Choice
 
+from .proposals import answer_reviews
 from .state import RunState
-
-_OBJECTIONS = (Choice.REJECT, Choice.REQUEST_CHANGES)
 
 
 def computes(state: RunState, spec: NodeSpec) -> bool:
@@ -139,7 +136,7 @@ def computation_of(state: RunState, name: str) -> Computation | None:
     if not computes(state, spec):
         return None
     decided = (state.proposals.get(id_) for id_ in state.nodes[name].decisions or ())
-    answers = (proposal for proposal in decided if proposal is not None and proposal.is_answer)
+    answers = [proposal for proposal in decided if proposal is not None and proposal.is_answer]
     return Computation(
         question=question_digest(entry),
         answer=spec.answer,
@@ -147,7 +144,9 @@ def computation_of(state: RunState, name: str) -> Computation | None:
         sandbox=_sandbox_for(state, name),
         seconds=spec.timeout or TRY_SECONDS,
         inputs=input_marks(state, name),
-        objections=FrozenDict({proposal.id: objections_to(state, proposal) for proposal in answers}),
+        objections=FrozenDict({proposal.id: answer_reviews.objections_to(proposal) for proposal in answers}),
+        refusal=answer_reviews.refusal_among(answers, question_digest(entry), state.nodes[name].notes.texts),
+        is_hidden=bool(answer_reviews.hidden_nodes(state, name)),
     )
 
 
@@ -157,15 +156,6 @@ def _sandbox_for(state: RunState, name: str) -> Sandbox | None:
         return None if answer.sandbox is None else Sandbox(**answer.sandbox)
     seat = state.seats.get(state.dag.nodes[name].agent or "")
     return seat.sandbox if seat is not None and seat.computes else Sandbox()
-
-
-def objections_to(state: RunState, proposal: Proposal) -> str:
-    """Return the reasons with which an answer was sent back, a line each; empty if its task is to fail instead."""
-    ballots = [ballot for ballot in proposal.cast().values() if ballot.choice in _OBJECTIONS]
-    people = {name for name, seat in state.seats.items() if seat.human}
-    if any(ballot.choice is Choice.REJECT and ballot.voter in people for ballot in ballots):
-        return ""
-    return "\n".join(f"{ballot.voter}: {ballot.reason}" for ballot in ballots if ballot.reason)
 
 
 def answers_above(state: RunState, name: str) -> tuple[AnswerAbove, ...]:

@@ -235,7 +235,7 @@ def _count_checks(state: RunState, seat: Seat, proposal: Proposal) -> list[Check
         return [Check("caps", False, text, "", f"hx.Agent({seat.id!r}, …, caps=hx.Caps({name}={count}))")]
 
     # A proposal that only renews an expired one is not counted, and passes even if the cap is reached.
-    earlier_count = sum(other.by == seat.id and not other.renews for other in state.proposals.values())
+    earlier_count = sum(other.by == seat.id and other.counts_for_caps for other in state.proposals.values())
     proposal_count = 0 if proposal.renews else earlier_count + 1
     node_count = len(proposal.changeset.added) + len(proposal.changeset.changed)
     return [
@@ -281,8 +281,6 @@ _CAME_TO_NOTHING = frozenset({
 
 def _catalog_checks(state: RunState, seat: Seat, proposal: Proposal) -> list[Check]:
     """Return a failed check for each new node that is not from the catalog or understates its cost, or a passed one."""
-    if proposal.is_answer:
-        return []
     if not seat.catalogued:  # only an agent that is limited to the catalog is checked
         return []
     failures = []
