@@ -1,39 +1,168 @@
-"""Describes inputs and results for a model. No text here grows with the number of rows."""
+"""Describes inputs and results for a model. No text here grows with the number of rows.
+
+Equal inputs get equal descriptions in every process, or a stored conversation would not replay. So those have no
+`repr` of a table, which follows the process's display options, and none of an object, which may have its address.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from itertools import islice
 from typing import Any
 
+from hexdag_lab.core.base.secrets import masked_text
+from hexdag_lab.core.base.wording import counted, shortened
+from hexdag_lab.serialization.data_values import columns_of, is_table, leaves_of, strangers_in
 from hexdag_lab.serialization.picture import Picture
 
+from .shown_pictures import ShownPicture
+from .table_summaries import Table, array_summary, as_csv, column_line, table_of
+
 MAX_TEXT = 6000  #: characters of one value, or of what a try has printed
+MAX_DESCRIPTION = 12_000  #: characters about one input
+MAX_SHORT = 400  #: characters of a text among the inputs
+MAX_COLUMNS = 60  #: of a table that are described, or shown
+MAX_NAMES = 2000  #: characters of the names of its other columns
+MAX_DEPTH = 4  #: levels of lists and dicts
+MAX_KEYS = 20  #: that are described of a dict
+FIRST_ROWS = 3  #: that are described of a table or a list
+MAX_ROWS = 50  #: that are shown of a table, a list or a dict in a result
+LAST_ROWS = 10  #: of those, if a table has more
+
+_Collection = list | tuple | set | frozenset
 
 
 def describe_inputs(values: Mapping[str, Any]) -> str:
     """Describe each input: for a table, its columns, types, gaps, ranges, frequent values and three rows."""
-    return "\n".join(f"{name}: {type(value).__name__}\n{value_text(value)}" for name, value in values.items())
+    descriptions = (cut(_description(value, 0), MAX_DESCRIPTION) for value in values.values())
+    return "\n".join(f"{name}: {masked_text(text)}" for name, text in zip(values, descriptions, strict=True))
 
 
 def value_text(value: Any) -> str:
-    """Return a value as text, cut if it is long."""
-    return cut(repr(value))
+    """Return a result as text. Of a long one it has a part, and says so."""
+    text = value if isinstance(value, str) else _shown(value, 0)
+    return masked_text(cut(text))
 
 
 def pictures_in(value: Any) -> list[Picture]:
     """Return the pictures in a result, also inside its lists and dicts."""
-    if isinstance(value, Picture):
-        return [value]
-    if isinstance(value, dict):
-        return pictures_in(list(value.values()))
-    if isinstance(value, list | tuple):
-        return [picture for item in value for picture in pictures_in(item)]
-    return []
+    return [leaf for leaf in reversed(leaves_of(value)) if isinstance(leaf, Picture)]
 
 
-def cut(text: str) -> str:
+def shown_pictures_in(value: Any) -> tuple[ShownPicture, ...]:
+    """Like `pictures_in`, for any value, which may also hold images of Pillow and of pydantic-ai."""
+    return tuple(filter(None, map(ShownPicture.of, reversed(leaves_of(value)))))
+
+
+def cut(text: str, most: int = MAX_TEXT) -> str:
     """Return the beginning and the end of a long text, and say how much is left out."""
-    if len(text) <= MAX_TEXT:
+    if len(text) <= most:
         return text
-    half = MAX_TEXT // 2
-    return f"{text[:half]}\n… {len(text) - MAX_TEXT:,} characters are cut …\n{text[-half:]}"
+    half = most // 2
+    return f"{text[:half]}\n… {len(text) - 2 * half:,} characters are cut …\n{text[-half:]}"
+
+
+# -- inputs
+
+
+def _description(value: Any, depth: int) -> str:
+    kind = type(value).__name__
+    if (table := table_of(value)) is not None:
+        return "\n".join(_table_description(table))
+    if is_table(value):
+        return array_summary(value) or _outline(value)
+    if isinstance(value, dict | _Collection):
+        return _collection_description(value, depth)
+    if (picture := ShownPicture.of(value)) is not None:
+        return f"{kind} [picture {picture.id}]"
+    if isinstance(value, str | bytes) and len(value) > MAX_SHORT:
+        return f"{kind} of length {len(value):,}, cut after {value[:MAX_SHORT]!r}"
+    if value is not None and strangers_in([value]):
+        return f"an object of the class {type(value).__module__}.{kind}"
+    return shortened(repr(value), MAX_SHORT)
+
+
+def _table_description(table: Table) -> Iterator[str]:
+    yield f"{table.kind}, {counted(table.height, 'row')}"
+    width = len(table.names)
+    yield from map(column_line, table.index_columns() + table.columns(MAX_COLUMNS))
+    if width > MAX_COLUMNS:
+        names = shortened(", ".join(map(repr, table.names[MAX_COLUMNS:])), MAX_NAMES)
+        yield f"and {counted(width - MAX_COLUMNS, 'more column')}: {names}"
+    if not width:
+        yield "It has no columns."
+    elif table.height:
+        yield as_csv([table.header(MAX_COLUMNS), *table.rows(0, FIRST_ROWS, MAX_COLUMNS)], is_brief=True)
+
+
+def _outline(table: Any) -> str:
+    """Describe a table whose rows are not read here, such as one of Arrow or xarray."""
+    columns = ", ".join(f"{name} {kind}".strip() for name, kind in columns_of(table))
+    library = type(table).__module__.partition(".")[0]
+    return f"{library} {type(table).__name__} of shape {getattr(table, 'shape', '?')}: {shortened(columns, MAX_NAMES)}"
+
+
+def _collection_description(items: dict[Any, Any] | _Collection, depth: int) -> str:
+    heading = f"{type(items).__name__} of {counted(len(items), 'item')}"
+    if depth == MAX_DEPTH:
+        return heading
+    if isinstance(items, dict):
+        pairs = islice(items.items(), MAX_KEYS)
+        parts = [f"{_description(key, depth + 1)}: {_description(item, depth + 1)}" for key, item in pairs]
+    elif isinstance(items, set | frozenset):  # their order differs between processes
+        parts = sorted(_description(item, depth + 1) for item in items) if len(items) <= MAX_KEYS else []
+    else:
+        count = len(items) if len(items) <= MAX_KEYS else FIRST_ROWS
+        parts = [_description(item, depth + 1) for item in items[:count]]
+    if len(parts) < len(items):
+        return f"{heading}, cut: {_bracketed(items, [*parts, '…'])}"
+    return _bracketed(items, parts)
+
+
+# -- results
+
+
+def _shown(value: Any, depth: int) -> str:
+    if (table := table_of(value)) is not None:
+        return _shown_table(table)
+    if is_table(value):
+        return _shown_array(value, depth)
+    if not isinstance(value, dict | _Collection):
+        return cut(repr(value))
+    if depth == MAX_DEPTH:
+        return _description(value, depth)
+    if isinstance(value, dict):
+        parts = [f"{key!r}: {_shown(item, depth + 1)}" for key, item in islice(value.items(), MAX_ROWS)]
+    else:
+        parts = [_shown(item, depth + 1) for item in islice(value, MAX_ROWS)]
+    # One long item must not push the numbers beside it out of the text.
+    share = max(MAX_TEXT // max(1, sum(len(part) > MAX_SHORT for part in parts)) - MAX_SHORT, MAX_SHORT)
+    parts = [cut(part, share) for part in parts]
+    if len(value) > MAX_ROWS:
+        parts.append(f"… {counted(len(value) - MAX_ROWS, 'more item')} cut")
+    return _bracketed(value, parts)
+
+
+def _shown_table(table: Table) -> str:
+    heading = f"{table.kind}, {counted(table.height, 'row')}"
+    if len(table.names) > MAX_COLUMNS:
+        heading += f", cut to {MAX_COLUMNS} of its {len(table.names):,} columns"
+    header = table.header(MAX_COLUMNS)
+    if table.height <= MAX_ROWS:
+        return f"{heading}\n{as_csv([header, *table.rows(0, MAX_ROWS, MAX_COLUMNS)])}"
+    first_rows = as_csv([header, *table.rows(0, MAX_ROWS - LAST_ROWS, MAX_COLUMNS)])
+    last_rows = as_csv(table.rows(table.height - LAST_ROWS, table.height, MAX_COLUMNS))
+    return f"{heading}\n{first_rows}\n… {counted(table.height - MAX_ROWS, 'row')} cut …\n{last_rows}"
+
+
+def _shown_array(array: Any, depth: int) -> str:
+    if hasattr(array, "tolist") and array.size <= MAX_ROWS * MAX_COLUMNS:
+        return _shown(array.tolist(), depth)
+    return _description(array, depth)
+
+
+def _bracketed(items: dict[Any, Any] | _Collection, parts: list[str]) -> str:
+    opening, closing = "[]" if isinstance(items, list) else "()" if isinstance(items, tuple) else "{}"
+    if any("\n" in part for part in parts):
+        return "\n".join([opening, *parts, closing])
+    return opening + ", ".join(parts) + closing
