@@ -33,7 +33,7 @@ from hexdag_lab.core.votes.agent import Role
 from hexdag_lab.lab import Run
 
 from .asking import GRACE
-from .computing.computes import DOES, Computes
+from .computing.computes import DOES, PYTHON, Computes
 from .proposing.drafting import DraftOccasion, draft_change
 from .proposing.occasions import WORD, Proposes, Replies
 from .proposing.prompts import (
@@ -47,7 +47,7 @@ from .reading import (
     why_unreadable,
 )
 from .voting import Votes
-from .working.own_tools import checked_tools
+from .working.own_tools import checked_tools, names_of_tools
 from .working.runs import Runs, Works
 
 
@@ -122,12 +122,19 @@ class LLMAgent(Agent):
         tools: What it may call while it runs a node, and never for a vote or a proposal: functions with `@hx.tool`, or
             marked tools and toolsets of pydantic-ai. Their results are data to it, and their errors fail the node.
             With `tools` or `does`, its calls in nodes are replayed, and wait for money, like those of your own code.
-        calls: With `tools` or `does`, how often it may call its model for one node, and once more for each
-            note. Then that node fails.
+        calls: With `tools`, `does` or `python`, how often it may call its model for one node, and once more for each
+            note. Then that node fails. With `python`, the last call has no tools, and an answer that is sent back
+            has this many again.
         instructions: Your own words, which are added to all of its prompts, also for votes. With other instructions,
             it has to earn its trust anew.
         settings: pydantic-ai's settings for the first model, such as `{"thinking": "low"}`. In place of `max_tokens`
             and `timeout`, use `answer_tokens` and `seconds`.
+        python: Whether it computes: it takes tasks, tries code on their inputs in the sandbox, and answers with a
+            function and a few words. Its model sees a description and a few rows of each input, and what its code
+            prints. Inputs with a secret are left out. In code, "top-shops" is `top_shops`. If the model defines no
+            function, its words are the result; they then have to fit the node's return annotation, as JSON.
+        sandbox: With `python`, an `hx.Sandbox` that says what its code may reach. With False, that code runs with
+            your own permissions.
 
     Raises:
         ImportError: If the extra or the provider's package is not installed.
@@ -199,6 +206,16 @@ class LLMAgent(Agent):
         instructions: object = self.instructions  # it is checked here
         if not isinstance(instructions, str):
             raise SchemaError(f'{self.id}: instructions must be text, such as "Check the units", not {instructions!r}')
+        python: object = self.python
+        sandbox: object = self.sandbox
+        if not isinstance(python, bool):
+            raise SchemaError(f"{self.id}: python must be True or False, not {python!r}")
+        if not isinstance(sandbox, Sandbox | bool):
+            example = 'hx.Sandbox(memory="4GB")'
+            raise SchemaError(f"{self.id}: sandbox takes a sandbox such as {example}, or False, not {sandbox!r}")
+        if sandbox is not True and not python:
+            text = f"{self.id}: sandbox is for the code of an agent that computes"
+            raise SchemaError(f"{text}; add python=True, or leave sandbox out")
 
     def _make_mind(self) -> Mind:
         endpoints = [Endpoint(self.model, self.url, self.key, self.output, self.price)]
@@ -232,16 +249,25 @@ class LLMAgent(Agent):
         self.tools = checked_tools(self.id, self.tools or ())
         if type(self.calls) is not int or self.calls < 1:
             raise SchemaError(f"{self.id}: calls must be a whole number, 1 or more, not {self.calls!r}")
-        if self.runs and self.run is None and self.python:
-            self.does = self.does or DOES
-            sandbox = self.sandbox if isinstance(self.sandbox, Sandbox) else Sandbox() if self.sandbox else None
-            self.run = Computes(mind, self.id, self.does, self.tools, self.calls, sandbox)
+        if self.python:
+            self._set_up_computing(mind)
         elif self.runs and self.run is None:
             is_worker = bool(self.does or self.tools)
             self.run = Works(mind, self.id, self.does, self.tools, self.calls) if is_worker else Runs(mind)
         elif self.tools and not isinstance(self.run, Works):
             other = "runs=False" if self.run is None else "run"
             raise SchemaError(f"{self.id}: with {other}, its model runs no node, and calls no tool; leave out one")
+
+    def _set_up_computing(self, mind: Mind) -> None:
+        if not self.runs or not isinstance(self.run, Computes | None):
+            other = "run" if self.runs else "runs=False"
+            raise SchemaError(f"{self.id}: with {other}, its model runs no node, so leave out that or python=True")
+        if PYTHON in names_of_tools(self.tools):
+            text = f"{self.id}: python=True adds a tool named {PYTHON}"
+            raise SchemaError(f"{text}; leave out your own, or rename it with hx.tool(name=…)")
+        sandbox = Sandbox() if self.sandbox is True else self.sandbox
+        self.does = self.does or DOES
+        self.run = Computes(mind, self.id, self.does, self.tools, self.calls, sandbox or None)
 
     def _set_up_proposing(self, patient_mind: Mind) -> None:
         mind, edits = self.mind, self.may == "edit"

@@ -8,117 +8,223 @@ replays the conversation from the journal, and goes on with the voters' reasons.
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING, Any
+import inspect
+import json
+from contextlib import suppress
+from typing import Any
 
-from hexdag_lab.agents.data_text import describe_inputs
+from pydantic import PydanticUserError, TypeAdapter, ValidationError
+
+from hexdag_lab.agents.data_text import describe_inputs, shown_pictures_in
 from hexdag_lab.agents.model_config import ModelQuestion
 from hexdag_lab.agents.prompt_context import framed_whole
+from hexdag_lab.agents.whole_inputs import WholeInputs
 from hexdag_lab.core.base.errors import NoRetry, SchemaError
 from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.secrets import masked_text
+from hexdag_lab.core.base.wording import shortened
 from hexdag_lab.core.dag.answer import Answer, notes_digest, text_digest
+from hexdag_lab.core.dag.code.proposed_text.answer_function import python_name
 from hexdag_lab.core.dag.tasks import TEXT, TITLE, do_task
 from hexdag_lab.core.runs.attempt import Spending
+from hexdag_lab.core.runs.inputs import names_no_input
 from hexdag_lab.core.runs.sandbox import arguments_of
+from hexdag_lab.llm.asking import goal_text
+from hexdag_lab.llm.working.answer_calls import AnswerCalls
+from hexdag_lab.llm.working.briefing_text import briefing_text
+from hexdag_lab.llm.working.call_allowance import CallAllowance
 from hexdag_lab.llm.working.note_reader import NoteReader
-from hexdag_lab.llm.working.tool_loop import work
+from hexdag_lab.llm.working.tool_loop import ANSWER_AGAIN
+from hexdag_lab.serialization.data_values import is_table
+from hexdag_lab.worker.code_inputs import variable_names
 from hexdag_lab.worker.context import context
+from hexdag_lab.worker.reporter.agent_link import AgentLink
 from hexdag_lab.worker.sandbox.answers import inputs_for_code, return_type
 from hexdag_lab.worker.services import current_services
+from hexdag_lab.worker.surroundings.notices import warn_user
 
 from . import prompts
+from .computes import DOES, PYTHON, Computes
 from .tries import Definition, Tries
 
-if TYPE_CHECKING:
-    from .computes import Computes
+MAX_ACTION = 400  #: characters of the line about one action
+MAX_QUOTED = 80  #: characters of a reply in an error
+CALLS_TO_DEFINE = 2  #: one for the try, and one for the words
 
 
 class Analysis:
-    """One attempt of a node whose agent computes. It reviews the model's replies for `work`."""
+    """One attempt of a node whose agent computes. It is the `Supervisor` of its conversation."""
 
-    def __init__(self, agent: Computes, inputs: dict[str, Any]) -> None:
+    lab_tools = frozenset({PYTHON})
+
+    def __init__(self, agent: Computes, given: dict[str, Any]) -> None:
+        """This reads all inputs, and may take a while."""
         ctx = context()
         assert ctx.task.computation is not None
         self._agent, self._ctx, self._computation = agent, ctx, ctx.task.computation
-        self._question = inputs[TEXT] if ctx.asked is do_task else (ctx.asked.__doc__ or ctx.node).strip()
-        self._inputs = inputs_for_code(ctx, inputs)
-        self._inputs_text = ""
+        self._is_task = ctx.asked is do_task
+        self._question = given[TEXT] if self._is_task else inspect.cleandoc(ctx.asked.__doc__ or ctx.node)
+        self._inputs = inputs_for_code(ctx, given)
         self._tries = Tries(ctx, current_services.get(), self._inputs)
+        self._tell_of_missing_inputs(given)
+        self._inputs_text = describe_inputs(self._inputs)
+        self._pictures = shown_pictures_in(self._inputs)
         self._reader = NoteReader(ctx)
-        self._told: set[str] = set()  # the model is told each thing once
+        self._present: Definition | None = None  # the code that the node has already
+        self._is_reminded = False
+        self._explained_failure = 0  # how many definitions there were when the model was last told which one stands
         self._answers = 0
+
+    def _tell_of_missing_inputs(self, given: dict[str, Any]) -> None:
+        ctx = self._ctx
+        for name, variable in variable_names(given, is_task=self._is_task).items():
+            if variable in self._inputs:
+                continue
+            text = f"{self._agent.agent} does not get {name} for {ctx.node}, because it holds a secret"
+            text += "; if it needs the rest, pass that without the secret"
+            ctx.log(text)
+            # A task that gets all inputs also meets the keys that are meant for other nodes.
+            if is_table(given[name]) or not names_no_input(ctx.dag.entries[ctx.node]):
+                warn_user(text)
 
     async def run(self) -> Any:
         """Ask the model. Return only if it has no function: its words are then the node's result."""
+        ctx, pictures = self._ctx, self._pictures
+        if (answer := self._computation.answer) is not None:  # new words are written for what the code returns now
+            self._present = await asyncio.to_thread(self._tries.call_present_code, answer.source)
+            pictures = (*self._present.pictures, *pictures)
+        spending = ctx.task.spending or Spending()
+        matter = self._prompt()
+        question = ModelQuestion(
+            "run",
+            ctx.node,
+            self._instructions(),
+            f"{matter}\n{prompts.libraries_text()}",
+            spending=lambda: spending,
+            called=ctx.called,
+            matter=matter,  # a recording also plays where other libraries are installed
+            link=AgentLink.in_node(ctx.task.proposer),
+            pictures=pictures,
+        )
+        no_inputs = WholeInputs({}, reader=self._agent.mind)
+        words = await self._agent.converse(
+            question, no_inputs, ctx.log, self._reader, lab_tools=[self._tries.toolset], supervisor=self
+        )
+        return self._as_result(words)
+
+    # -- the prompt
+
+    def _instructions(self) -> str:
         agent = self._agent
-        self._inputs_text = await asyncio.to_thread(describe_inputs, self._inputs)
-        spending = self._ctx.task.spending or Spending()
-        question = ModelQuestion("run", self._ctx.node, prompts.INSTRUCTIONS, self._prompt(), spending=lambda: spending)
-        tools = (self._tries.toolset, *agent.tools)
-        return await work(agent.mind, question, agent.agent, tools, agent.calls, self._reader, review=self._review)
+        if agent.does == DOES:
+            return prompts.INSTRUCTIONS
+        return f"{prompts.INSTRUCTIONS}\nYou are {agent.agent}. What you do: {agent.does}"
 
     def _prompt(self) -> str:
-        task = self._ctx.task
-        parts = [f"The question: {self._question}"]
-        if task.goal and task.goal != self._question:
-            parts.insert(0, f"The goal of the team: {task.goal}")
+        task, mind = self._ctx.task, self._agent.mind
+        goal = "" if task.goal == self._question else task.goal
+        parts = [goal_text(mind, goal)] if goal or mind.goal else []
+        parts.append(f"Question: {self._question}")
+        if (briefing := task.briefing) is not None:
+            follow_up = "" if briefing.question == self._question else briefing.question
+            parts.append(briefing_text(briefing._replace(question=follow_up)).strip())
         if self._inputs:
-            parts.append(f"The inputs:\n{framed_whole(self._inputs_text, 'inputs')}")
+            parts.append(framed_whole(self._inputs_text, "inputs"))
         parts += prompts.answers_above_text(task.answers_above)
-        parts += prompts.present_answer_text(self._computation.answer)
+        if (answer := self._computation.answer) is not None and (present := self._present) is not None:
+            parts += prompts.present_answer_text(answer, present.outcome, works=present.tried is not None)
         kind = return_type(self._ctx)
-        returns = "" if kind is Any else f"it must be of the type {getattr(kind, '__name__', kind)}"
-        parts.append(prompts.how_to_answer(self._first_line, returns))
-        return "\n\n".join(parts)
+        returns = prompts.ANY_RESULT if kind is Any else _type_text(kind)
+        parts.append(prompts.HOW_TO_ANSWER.format(first_line=self._tries.first_line, returns=returns))
+        if (name := python_name(self._ctx.node)) in self._inputs:
+            parts.append(prompts.HIDES_INPUT.format(name=name))
+        return "\n\n".join(filter(None, parts))
 
-    @property
-    def _first_line(self) -> str:
-        return f"def {self._ctx.node}({', '.join(self._inputs)}):"
+    # -- the model's replies
 
-    async def _review(self, words: str) -> str:
+    async def review(self, reply: str, calls: AnswerCalls, allowance: CallAllowance) -> str:
         """Return what the model is told after a reply; empty if those words are the result."""
-        definitions = self._tries.definitions
-        working = [definition for definition in definitions if definition.tried is not None]
-        if working and working[-1] is not definitions[-1] and self._is_new(f"stands {len(definitions)}"):
-            return prompts.EARLIER_FUNCTION_STANDS.format(source=working[-1].source, value=working[-1].text)
-        if working:
-            return self._propose(working[-1], words)
-        if (present := self._computation.answer) is not None:
-            return await self._keep_code(present.source, words)
-        if self._is_new("no function"):
-            return prompts.NO_FUNCTION.format(first_line=self._first_line)
-        return ""
+        if (definition := self._standing_definition()) is None:
+            return self._ask_for_function(allowance)
+        if allowance.left and (news := self._news_of_failure()):
+            return f"{news} {prompts.REPLY_AGAIN}"
+        calls.warn_of_failed_tools()
+        objections = self._propose(definition, reply, calls)
+        allowance.renew()
+        return objections
 
-    async def _keep_code(self, source: str, words: str) -> str:
-        """A reply in words alone changes only the words."""
-        definition = await asyncio.to_thread(self._tries.call_present_code, source)
-        if definition.tried is not None:
-            return self._propose(definition, words)
-        if self._is_new("present code fails"):
-            return prompts.PRESENT_CODE_FAILS.format(error=definition.text)
-        raise NoRetry(SchemaError(f"{self._agent.agent} has not repaired its code. {definition.text}"))
+    def last_call_text(self) -> str:
+        return "\n".join(filter(None, [self._news_of_failure(), prompts.LAST_CALL]))
 
-    def _is_new(self, message: str) -> bool:
-        is_new = message not in self._told
-        self._told.add(message)
-        return is_new
+    def _definitions(self) -> list[Definition]:
+        return [*filter(None, [self._present]), *self._tries.definitions]
 
-    def _propose(self, definition: Definition, words: str) -> str:
+    def _standing_definition(self) -> Definition | None:
+        """The last one that has worked."""
+        return next((each for each in reversed(self._definitions()) if each.tried is not None), None)
+
+    def _news_of_failure(self) -> str:
+        """If the latest definition has failed, say once which one stands. The model may believe in the failed one."""
+        definitions, standing = self._definitions(), self._standing_definition()
+        if standing is None or standing is definitions[-1] or self._explained_failure == len(definitions):
+            return ""
+        self._explained_failure = len(definitions)
+        return prompts.EARLIER_FUNCTION_STANDS.format(source=standing.source.rstrip(), outcome=standing.outcome)
+
+    def _ask_for_function(self, allowance: CallAllowance) -> str:
+        may_remind = not self._is_reminded and allowance.left >= CALLS_TO_DEFINE
+        self._is_reminded = True
+        if self._present is not None and may_remind:
+            return prompts.PRESENT_CODE_FAILS
+        if self._present is not None:  # words must not take the place of a value that the nodes below compute with
+            problem = f"the code of {self._ctx.node} fails on its inputs, and {self._agent.agent} has not repaired it"
+            fix = f"say what has changed, with run.steer({self._ctx.node!r}, …)"
+            raise NoRetry(SchemaError(f"{problem}; {fix}"))
+        if not may_remind:
+            return ""
+        form = "" if return_type(self._ctx) in (Any, str) else prompts.AS_JSON
+        return prompts.NO_FUNCTION.format(first_line=self._tries.first_line, form=form)
+
+    def _as_result(self, words: str) -> Any:
+        """Return the words of a model that has defined no function, as a value of the node's return type."""
+        kind = return_type(self._ctx)
+        if kind in (Any, object, str):
+            return words
+        with suppress(PydanticUserError):  # such as a table, which has no form in words
+            adapter = TypeAdapter(kind)
+            with suppress(ValidationError):
+                return adapter.validate_json(words)
+            with suppress(ValidationError):
+                return adapter.validate_python(words)
+        problem = f"{self._agent.agent} has defined no function, and its reply {shortened(words, MAX_QUOTED)!r}"
+        fix = f"ask for code with run.steer({self._ctx.node!r}, …), or use a stronger model"
+        raise SchemaError(f"{problem} does not fit the return type {inspect.formatannotation(kind)}; {fix}")
+
+    # -- the answer
+
+    def _propose(self, definition: Definition, words: str, calls: AnswerCalls) -> str:
         """Propose an answer, and end this attempt. In the attempt after a send-back, return the voters' reasons."""
         assert definition.tried is not None
         ctx = self._ctx
         self._answers += 1
-        title = ctx.task.params.get(TITLE, ctx.node) if ctx.asked is do_task else ctx.node
-        proposal = ctx.propose_answer(self._answer(definition, words), definition.tried, title)
+        title = ctx.task.params.get(TITLE, ctx.node) if self._is_task else ctx.node
+        proposal = ctx.propose_answer(self._answer(definition, words, calls), definition.tried, title)
         decision = ctx.wait_for(proposal)
-        objections = self._computation.objections.get(proposal.id)
-        if not objections:
-            raise NoRetry(SchemaError(f"its answer was not accepted: {proposal.id} is {decision}"))
-        return prompts.SENT_BACK.format(objections=framed_whole(objections, "voters"))
+        if objections := self._computation.objections.get(proposal.id):
+            return prompts.SENT_BACK.format(objections=framed_whole(objections, "voters"))
+        if self._reader.look_ahead():  # a note has overtaken the vote, and comes with the next request
+            return ANSWER_AGAIN
+        raise NoRetry(SchemaError(f"its answer was not accepted: {proposal.id} is {decision}"))
 
-    def _answer(self, definition: Definition, words: str) -> Answer:
+    def _answer(self, definition: Definition, words: str, calls: AnswerCalls) -> Answer:
         assert definition.tried is not None
         assert definition.tried.result is not None
         computation = self._computation
+        tools = calls.used_tools
+        actions = [_action_text(call.tool_name, call.args_as_json_str()) for call in calls.actions_taken]
+        if (earlier := computation.answer) is not None:
+            tools = [*earlier.other_tools, *tools]
+            actions = [*earlier.actions, *actions]
         return Answer(
             source=definition.source,
             words=words.strip(),
@@ -130,4 +236,20 @@ class Analysis:
             inputs=FrozenDict({name: (mark.sha256, mark.fence) for name, mark in computation.inputs.items()}),
             inputs_text=self._inputs_text,
             number=self._answers,
+            other_tools=tuple(dict.fromkeys(tools)),
+            actions=tuple(dict.fromkeys(actions)),
+            reads_no_input=self._tries.reads_no_input(definition),
         )
+
+
+def _action_text(tool: str, arguments: str) -> str:
+    return shortened(masked_text(f"{tool}({arguments})"), MAX_ACTION)
+
+
+def _type_text(kind: Any) -> str:
+    """Return a return type for a prompt. The sandbox lacks the user's classes, so a model's fields come as a dict."""
+    with suppress(PydanticUserError):
+        schema = TypeAdapter(kind).json_schema()
+        if "properties" in schema or "$defs" in schema:
+            return f"plain data with the schema {json.dumps(schema)}"
+    return f"a value of the type {inspect.formatannotation(kind)}"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from dataclasses import dataclass
 from typing import Any, ClassVar
 
@@ -9,7 +10,8 @@ from hexdag_lab.core.runs.sandbox import Sandbox
 from hexdag_lab.llm.working.runs import Works
 
 #: what a planner is told of such an agent, unless it has `does=`
-DOES = "Answers questions about data by running Python on it. Its result can be a number, a table or a chart"
+DOES = "Answers questions about data"
+PYTHON = "python"  #: the name of its tool
 
 
 @dataclass(frozen=True)
@@ -23,4 +25,5 @@ class Computes(Works):
     async def __call__(self, inputs: dict[str, Any]) -> Any:
         from .analysis import Analysis  # takes seconds to import, and may not be installed
 
-        return await Analysis(self, inputs).run()
+        analysis = await asyncio.to_thread(Analysis, self, inputs)  # other tasks share this loop
+        return await analysis.run()

@@ -4,18 +4,32 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from hashlib import sha256
-from typing import Any, NamedTuple
+from inspect import Parameter
+from typing import Any, NamedTuple, TypedDict
 
 from pydantic_ai import RunContext as ToolContext
+from pydantic_ai import Tool
 from pydantic_ai.messages import ModelResponse
 from pydantic_ai.toolsets import FunctionToolset, ToolsetTool, WrapperToolset
 
 from hexdag_lab.agents.data_text import cut, pictures_in, value_text
+from hexdag_lab.agents.prompt_context import framed_whole
+from hexdag_lab.agents.shown_pictures import ShownPicture
 from hexdag_lab.core.base.codec import decode, encode
-from hexdag_lab.core.dag.code.proposed_text.answer_function import function_in, parameters_in
+from hexdag_lab.core.base.secrets import masked_text
+from hexdag_lab.core.dag.code.proposed_text.answer_function import (
+    function_in,
+    parameters_in,
+    python_name,
+    reads_any,
+    tries_to_define,
+)
+from hexdag_lab.core.runs.computation import Computation
 from hexdag_lab.core.runs.run import NodeState, Tried
+from hexdag_lab.llm.working.tool_results import LabResult
 from hexdag_lab.serialization import stored, values
 from hexdag_lab.serialization.original import plain_original
+from hexdag_lab.serialization.picture import Picture
 from hexdag_lab.serialization.preview import preview_of
 from hexdag_lab.worker.context import CodeBlob, RunContext
 from hexdag_lab.worker.sandbox.answers import call_answer
@@ -24,36 +38,60 @@ from hexdag_lab.worker.services import WorkerServices
 from hexdag_lab.worker.steps.tool import tool
 
 from . import prompts
+from .computes import PYTHON
 
 MAX_PLOTS = 3  #: of one try
+MAX_PRINTED = 4000  #: characters of what a try has printed, and of its error
+
+Place = tuple[int, int]  #: of a try: the number of the model's answer, and of the call in that
+
+
+class TryRecord(TypedDict):
+    """The result of a try's step. It is stored, so it has only plain data."""
+
+    text: str  #: all that the model reads
+    pictures: list[Picture]
+    source: str | None  #: the function that it has defined; empty if the try has failed, and None if it has none
+    outcome: str  #: the end of `text`, which is about the lab's call of that function
+    tried: Any  #: the encoded `Tried` of that call; None unless it has worked
 
 
 class Definition(NamedTuple):
     """A function that a try has defined, and what the lab's call of it has given."""
 
     source: str
-    text: str  #: its value or its error, for the model
+    outcome: str  #: its value or its error, for the model
+    pictures: tuple[ShownPicture, ...]
     tried: Tried | None  #: None if it has failed
 
 
 class Tries:
-    """The tries of one attempt."""
+    """The tries of one attempt. `inputs` are the variables of each."""
 
     def __init__(self, ctx: RunContext, services: WorkerServices, inputs: dict[str, Any]) -> None:
-        self._ctx, self._services, self._names = ctx, services, list(inputs)
+        assert ctx.task.computation is not None
+        self._ctx, self._services = ctx, services
+        self._name, self._variables = python_name(ctx.node), list(inputs)
         self._scratch = Scratch(ctx.task, services, inputs)
-        # The calls of one answer run side by side, so these are kept by their place in the conversation.
-        self._definitions: dict[tuple[int, int], Definition] = {}
+        self._definitions: dict[Place, Definition] = {}  # by place, since the calls of one answer run side by side
+        matter = _matter_of(ctx.task.computation)
 
-        def python(code: str) -> dict[str, Any]:
-            """Run Python. You see what it prints, draws or raises, and the value of its last line."""
+        def python(code: str) -> Any:  # pydantic-ai would warn that a `TryRecord` has no schema
             return self._run(code)
 
-        def present_code(source: str) -> dict[str, Any]:
-            return self._call(source)
+        def present_code(code: str) -> TryRecord:
+            return self._call(code)
 
-        self.toolset = _RecordingToolset(FunctionToolset([tool(python, read_only=True)]), self)
-        self._present_code = tool(present_code, read_only=True)
+        def key(code: str) -> list[str]:
+            return [code, *matter]
+
+        step = tool(python, read_only=True, key=key)
+        self.toolset = _RecordingToolset(FunctionToolset([Tool(step, name=PYTHON, description=prompts.TOOL)]), self)
+        self._present_code = tool(present_code, read_only=True, key=key)
+
+    @property
+    def first_line(self) -> str:
+        return f"def {self._name}({', '.join(self._variables)}):"
 
     @property
     def definitions(self) -> list[Definition]:
@@ -64,39 +102,60 @@ class Tries:
         """Run the code that the node has already. This is a step too."""
         return _definition_of(self._present_code(source))
 
-    def record(self, step: dict[str, Any], place: tuple[int, int]) -> Any:
+    def reads_no_input(self, definition: Definition) -> bool:
+        if definition.tried is None or not self._variables:
+            return False
+        return not reads_any(definition.source, self._ctx.node, self._variables)
+
+    def record(self, step: TryRecord, place: Place) -> LabResult:
         """Note the outcome of a try, also of one that replays. Return what the model sees of it."""
-        texts = [step["text"]]
-        if "source" in step:
-            self._definitions[place] = _definition_of(step)
-            texts.append(step["called"])
-        text = "\n".join(filter(None, texts)) or "It has printed nothing."
-        return [text, *step["pictures"]] if step["pictures"] else text
+        lines = [step["text"]]
+        if step["source"] is not None:
+            definition = self._definitions[place] = _definition_of(step)
+            # Only earlier answers count, since the calls of this one may end in another order in a replay.
+            earlier = (each for (number, _), each in self._definitions.items() if number < place[0])
+            if self.reads_no_input(definition) and not any(map(self.reads_no_input, earlier)):
+                lines.append(prompts.READS_NO_INPUT)
+        return LabResult("\n".join(lines), _shown(step["pictures"]))
 
-    # A step's result is stored, so it is a dict of plain data.
-
-    def _run(self, code: str) -> dict[str, Any]:
+    def _run(self, code: str) -> TryRecord:
         outcome = self._scratch.run_cell(code)
-        step: dict[str, Any] = {"text": cut(outcome.printed) + cut(outcome.error), "pictures": list(outcome.plots)}
+        output = "\n".join(cut(text.rstrip(), MAX_PRINTED) for text in (outcome.printed, outcome.error) if text.strip())
+        step = TryRecord(text="", pictures=[], source=None, outcome="", tried=None)
         source = function_in(code, self._ctx.node)
-        if source is not None and outcome.error:
-            step |= {"source": source, "called": "", "tried": None}
-        elif source is not None:
-            call = self._call(source)
-            step |= call | {"pictures": list(dict.fromkeys([*call["pictures"], *outcome.plots]))}
-        return step | {"pictures": step["pictures"][:MAX_PLOTS]}
+        if outcome.error and tries_to_define(code, self._ctx.node):
+            step["source"] = ""
+        elif source is not None and not outcome.error:
+            step = self._call(source)
+        # A try that calls its own function has drawn the same chart.
+        pictures = step["pictures"] or list(outcome.plots)
+        lines = [framed_whole(masked_text(output), PYTHON)] if output else []
+        if step["outcome"]:
+            lines.append(step["outcome"])
+        if len(pictures) > MAX_PLOTS:
+            lines.append(prompts.MORE_PLOTS.format(most=MAX_PLOTS, count=len(pictures)))
+        step["text"] = "\n".join(lines) or prompts.NO_OUTPUT
+        step["pictures"] = pictures[:MAX_PLOTS]
+        return step
 
-    def _call(self, source: str) -> dict[str, Any]:
-        name = self._ctx.node
+    def _call(self, source: str) -> TryRecord:
+        name = self._name
+        if unknown := self._unknown_parameters(source):
+            text = prompts.UNKNOWN_PARAMETER.format(name=name, parameter=unknown[0], first_line=self.first_line)
+            return TryRecord(text=text, pictures=[], source=source, outcome=text, tried=None)
         outcome = call_answer(self._ctx, self._scratch, source)
         if outcome.error:
-            text = f"The lab has called {name} alone, with the inputs only as its parameters, and it has failed:"
-            return {"source": source, "called": f"{text}\n{cut(outcome.error)}", "tried": None, "pictures": []}
-        lines = [f"The lab has called {name}. Its value:", value_text(outcome.value)]
-        if self._names and not parameters_in(source, name):
-            lines.append(prompts.READS_NO_INPUT)
+            error = framed_whole(masked_text(cut(outcome.error, MAX_PRINTED)), PYTHON)
+            text = prompts.CALL_FAILS.format(name=name, error=error)
+            return TryRecord(text=text, pictures=[], source=source, outcome=text, tried=None)
+        text = prompts.VALUE.format(name=name, value=framed_whole(value_text(outcome.value), PYTHON))
         tried = encode(self._stored(outcome.value, outcome.seconds))
-        return {"source": source, "called": "\n".join(lines), "tried": tried, "pictures": pictures_in(outcome.value)}
+        return TryRecord(text=text, pictures=pictures_in(outcome.value), source=source, outcome=text, tried=tried)
+
+    def _unknown_parameters(self, source: str) -> list[str]:
+        parameters = parameters_in(source, self._ctx.node)
+        required = [each.name for each in parameters if not each.has_default and each.kind != Parameter.VAR_KEYWORD]
+        return [name for name in required if name not in self._variables]
 
     def _stored(self, value: Any, seconds: float) -> Tried:
         """Store a result as its node would, so that a yes can keep it."""
@@ -113,9 +172,21 @@ class Tries:
         return digest
 
 
-def _definition_of(step: dict[str, Any]) -> Definition:
+def _matter_of(computation: Computation) -> list[str]:
+    """Return what decides a try's outcome besides its code. Without it, a try would replay with earlier data.
+
+    An upstream's result counts by its fence, since it may get its digest between two attempts."""
+    marks = (f"{name} {mark.fence or mark.sha256}" for name, mark in sorted(computation.inputs.items()))
+    return [computation.question, *marks]
+
+
+def _definition_of(step: TryRecord) -> Definition:
     tried = None if step["tried"] is None else decode(step["tried"])
-    return Definition(step["source"], step["called"], tried)
+    return Definition(step["source"] or "", step["outcome"], _shown(step["pictures"]), tried)
+
+
+def _shown(pictures: list[Picture]) -> tuple[ShownPicture, ...]:
+    return tuple(ShownPicture(picture.png) for picture in pictures)
 
 
 @dataclass
@@ -126,7 +197,7 @@ class _RecordingToolset(WrapperToolset[None]):
 
     async def call_tool(
         self, name: str, tool_args: dict[str, Any], ctx: ToolContext[None], tool: ToolsetTool[None]
-    ) -> Any:
+    ) -> LabResult:
         responses = [message for message in ctx.messages if isinstance(message, ModelResponse)]
         call_ids = [call.tool_call_id for call in responses[-1].tool_calls]
         place = (len(responses), call_ids.index(ctx.tool_call_id or ""))

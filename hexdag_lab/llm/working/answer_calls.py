@@ -31,10 +31,12 @@ from .tool_results import result_for_model
 
 
 class AnswerCalls:
-    """The calls of one task. `actions` are the names of the tools that may act."""
+    """The calls of one task. `actions` names the tools that may act. No model reads an error of `lab_tools`."""
 
-    def __init__(self, mind: Mind, reader: NoteReader, actions: frozenset[str]) -> None:
-        self._mind, self._reader, self._actions = mind, reader, actions
+    def __init__(self, mind: Mind, reader: NoteReader, actions: frozenset[str], lab_tools: frozenset[str]) -> None:
+        self._mind, self._reader = mind, reader
+        self._actions, self._lab_tools = actions, lab_tools
+        self._turns: list[tuple[ToolCallPart, CallTurn]] = []  # of all answers, in their order
         self._scope = current_scope()  # None if the agent is called by hand
         self._order: CallOrder | None = None
         self._expected = deque[ToolCallPart]()
@@ -62,6 +64,9 @@ class AnswerCalls:
                 turn.is_skipped = True
                 return str(skip)
             except Exception as error:
+                if name in self._lab_tools:
+                    await self._end_answer(turn)
+                    raise
                 line = _error_line(error, turn)
                 if turn.is_action is False:
                     self._errors[name] = line
@@ -72,6 +77,16 @@ class AnswerCalls:
                 if _fails_node(error, turn) and not await self._gets_note(turn):
                     raise
                 return _error_text(name, line, turn)
+
+    @property
+    def used_tools(self) -> list[str]:
+        """The names of the agent's own tools from which the model has got a result."""
+        return sorted(self._succeeded - self._lab_tools)
+
+    @property
+    def actions_taken(self) -> list[ToolCallPart]:
+        """The calls that have acted, or may have."""
+        return [call for call, turn in self._turns if turn.is_action and _may_have_acted(turn)]
 
     def warn_of_failed_tools(self) -> None:
         """A model that could not look something up may have made it up, and the node succeeds all the same."""
@@ -87,20 +102,33 @@ class AnswerCalls:
 
     def _turn_for(self, order: CallOrder, call_id: str | None) -> CallTurn:
         """pydantic-ai starts the calls in their order, and leaves out those whose arguments are invalid."""
-        while self._expected and (call := self._expected.popleft()).tool_call_id != call_id:
+        while self._expected:
+            call = self._expected.popleft()
+            if call.tool_call_id == call_id:
+                turn = order.add()
+                self._turns.append((call, turn))
+                return turn
             if call.tool_name in self._actions:
                 order.add_invalid_action()
         return order.add()
 
     async def _gets_note(self, failed: CallTurn) -> bool:
-        """End the answer, and look at the notes. To cancel an action that runs would leave its outcome unknown."""
+        await self._end_answer(failed)
+        return bool(self._reader.look_ahead())
+
+    async def _end_answer(self, failed: CallTurn) -> None:
+        """Wait for the calls that run, and begin no other. To cancel an action would leave its outcome unknown."""
         order = failed.order
         order.halt()
         failed.end()
         await asyncio.sleep(0)  # an error may come before the later calls have started
         for turn in order.turns:
             await wait_async(turn.ended)
-        return bool(self._reader.look_ahead())
+
+
+def _may_have_acted(turn: CallTurn) -> bool:
+    outcome = turn.outcome
+    return outcome is not None and (outcome.state in ("done", "unknown") or bool(outcome.doubt))
 
 
 def _is_for_framework(error: Exception, ctx: RunContext[None]) -> bool:

@@ -1,11 +1,14 @@
-"""What a task's model reads about the follow-up or the unmet goal for which the task runs."""
+"""What a task's model reads beside its inputs: the follow-up or unmet goal that it serves, and the answers above."""
 
 from __future__ import annotations
+
+from collections.abc import Iterable
 
 from hexdag_lab.agents.prompt_context import framed_whole, without_tags
 from hexdag_lab.agents.whole_values import whole_text
 from hexdag_lab.core.base.secrets import masked_text
 from hexdag_lab.core.runs.attempt import Briefing
+from hexdag_lab.core.runs.computation import AnswerAbove
 from hexdag_lab.serialization.values import decode
 
 
@@ -25,3 +28,13 @@ def briefing_text(briefing: Briefing | None) -> str:
         text = whole_text(decode(draft, draft.inline)).text
         paragraphs.append(f"Your earlier result of this step, which your answer replaces: {framed_whole(text, 'you')}")
     return "".join(f"{paragraph}\n\n" for paragraph in paragraphs)
+
+
+def words_above_text(answers: Iterable[AnswerAbove]) -> str:
+    """Return the paragraphs that follow the inputs; empty unless an agent has computed one of those."""
+    return "".join(f"\n\n{words_text(answer)}" for answer in answers)
+
+
+def words_text(answer: AnswerAbove) -> str:
+    caveat = " They were written for earlier data, so trust the value where they differ." if answer.is_stale else ""
+    return f"An agent has computed {answer.node}, with these words.{caveat}\n{framed_whole(answer.words, answer.node)}"

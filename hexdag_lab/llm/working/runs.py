@@ -6,7 +6,7 @@ import logging
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import Any, get_type_hints
+from typing import TYPE_CHECKING, Any, get_type_hints
 
 from hexdag_lab.agents.model_config import (
     Mind,
@@ -22,9 +22,12 @@ from hexdag_lab.worker.context import context as node_context
 from hexdag_lab.worker.reporter.agent_link import AgentLink
 from hexdag_lab.worker.surroundings.notices import warn_user
 
-from .briefing_text import briefing_text
+from .briefing_text import briefing_text, words_above_text
 from .note_reader import NoteReader, notes_text
 from .own_tools import conditional_tools, has_unasked_action, names_of_tools
+
+if TYPE_CHECKING:
+    from .tool_loop import Supervisor
 
 _log = logging.getLogger(__name__)
 RUN = f"""{RULES}
@@ -61,11 +64,13 @@ class Runs:
             warn_user(gap)
         goal = goal_text(self.mind, "" if ctx is None else ctx.task.goal)
         head = f"{goal}\n\nThe step: {task}\n\n"
-        prompt = head + briefing_text(None if ctx is None else ctx.task.briefing) + given.text
+        words = words_above_text(() if ctx is None else ctx.task.answers_above)
+        prompt = head + briefing_text(None if ctx is None else ctx.task.briefing) + given.text + words
+        matter = head + given.recording_key + words
         spending = (None if ctx is None else ctx.task.spending) or Spending()
         question = ModelQuestion(
             "run", "" if ctx is None else ctx.node, RUN, prompt, _returns(ctx),
-            spending=lambda: spending, called=_ignore if ctx is None else ctx.called, matter=head + given.recording_key,
+            spending=lambda: spending, called=_ignore if ctx is None else ctx.called, matter=matter,
             link=None if ctx is None else AgentLink.in_node(ctx.task.proposer), pictures=given.pictures,
         )  # fmt: skip
         return await self._answer(question, given, warn, NoteReader(ctx))
@@ -118,6 +123,20 @@ class Works(Runs):
     async def _answer(
         self, question: ModelQuestion, given: WholeInputs, warn: Callable[[str], None], reader: NoteReader
     ) -> Any:
+        instructions = f"{RUN}\nYou are {self.agent}. What you do: {self.does}" if self.does else RUN
+        return await self.converse(replace(question, instructions=instructions), given, warn, reader)
+
+    async def converse(
+        self,
+        question: ModelQuestion,
+        given: WholeInputs,
+        warn: Callable[[str], None],
+        reader: NoteReader,
+        *,
+        lab_tools: Sequence[Any] = (),
+        supervisor: Supervisor | None = None,
+    ) -> Any:
+        """Let the model call the agent's tools, and `lab_tools`, until it answers."""
         # These take seconds to import, and pydantic-ai may not be installed.
         from .shared_toolsets import usable_here
         from .tool_loop import work
@@ -127,10 +146,12 @@ class Works(Runs):
             if not is_step:
                 question.called(call)
 
-        instructions = f"{RUN}\nYou are {self.agent}. What you do: {self.does}" if self.does else RUN
-        own = replace(question, instructions=instructions, called=called, link=None)
-        async with usable_here(self.tools) as tools:
-            converse = partial(work, name=self.agent, tools=tools, calls=self.calls, reader=reader)
+        own = replace(question, called=called, link=None)
+        async with usable_here(self.tools) as own_tools:
+            tools = [*lab_tools, *own_tools]
+            converse = partial(
+                work, name=self.agent, tools=tools, calls=self.calls, reader=reader, supervisor=supervisor
+            )
             return await ask_about(self.mind, own, given, warn, converse)
 
 

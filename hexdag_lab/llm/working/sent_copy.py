@@ -163,7 +163,12 @@ class SentCopy:
             lines = [_cut(passage.text, room - wanted * PICTURE_SIZE)]
             lines += _picture_notes(passage, len(images), broken, is_cut=room < passage.size, takes_images=takes_images)
             text = "\n".join(lines)
-            _put(copy, passage, [text, *images] if images else text)
+            if images and passage.facts.stays_text:
+                # Beside an image, pydantic-ai sends OpenAI a tool's text as a JSON list, with escapes for each line.
+                _put(copy, passage, text)
+                _attach(copy, passage, images, position=len(messages[passage.place[0]].parts))
+            else:
+                _put(copy, passage, [text, *images] if images else text)
             is_answered = passage.place[0] < len(messages) - 1
             if is_answered and (room < passage.size or most < wanted):
                 self.has_changed_history = True
@@ -184,6 +189,15 @@ def _put(messages: list[ModelMessage], passage: _Passage, content: str | list[st
     assert isinstance(message, ModelRequest)
     parts = list(message.parts)
     parts[position] = replace(passage.part, content=content)
+    messages[number] = replace(message, parts=parts)
+
+
+def _attach(messages: list[ModelMessage], passage: _Passage, images: list[BinaryContent], position: int) -> None:
+    number = passage.place[0]
+    message = messages[number]
+    assert isinstance(message, ModelRequest)
+    parts = list(message.parts)
+    parts.insert(position, UserPromptPart([f"From {passage.source}:", *images]))
     messages[number] = replace(message, parts=parts)
 
 

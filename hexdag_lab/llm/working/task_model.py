@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from contextlib import AsyncExitStack
+from dataclasses import replace
 from functools import partial
 
 from pydantic_ai.messages import ModelMessage, ModelResponse, UserPromptPart
@@ -19,6 +19,7 @@ from hexdag_lab.core.runs.agent_calls import CallOutcome
 from hexdag_lab.model_calls.recorder import current_recorder
 from hexdag_lab.worker.reporter.attempt_calls import CallScope
 
+from .call_allowance import CallAllowance
 from .empty_answers import EmptyAnswers, with_reasons
 from .replayed_requests import ReplayedModel
 from .sent_copy import SentCopy
@@ -28,19 +29,19 @@ MAX_CUTS = 4  #: of one request that is too long; each halves it
 
 
 class TaskModel(Model):
-    """All endpoints of an agent as one model, which takes at most `most_calls()` requests."""
+    """All endpoints of an agent as one model, which takes as many requests as its `allowance` has."""
 
     def __init__(
         self,
         mind: Mind,
         question: ModelQuestion,
         agent: str,
-        most_calls: Callable[[], int],
+        allowance: CallAllowance,
         connections: AsyncExitStack,
     ):
         super().__init__(profile={"supports_json_schema_output": True})
         self._mind, self._question, self._agent = mind, question, agent
-        self._most_calls, self._calls = most_calls, 0
+        self._allowance = allowance
         self._connections = connections
         self._models: dict[Endpoint, Model] = {}
         self._sent_copy = SentCopy(question.pictures)
@@ -65,16 +66,16 @@ class TaskModel(Model):
         model_settings: ModelSettings | None,
         model_request_parameters: ModelRequestParameters,
     ) -> ModelResponse:
-        if self._calls >= self._most_calls():
-            text = f"{self._agent} has no answer after {counted(self._calls, 'call')} of its model"
+        allowance = self._allowance
+        if allowance.left < 1:
+            text = f"{self._agent} has no answer after {counted(allowance.made, 'call')} of its model"
             raise NoAnswer(CallOutcome.OVER_LIMIT, f"{text}; give it a smaller task, or raise its calls=")
-        self._calls += 1
+        ask = partial(self._ask, messages, model_request_parameters, allowance.must_reply)
+        allowance.made += 1
         cuts = 0
         while True:
             try:
-                return await first_answer(
-                    self._mind, self._question, partial(self._ask, messages, model_request_parameters)
-                )
+                return await first_answer(self._mind, self._question, ask)
             except ContextFull as error:  # of each endpoint that could be asked, so no fallback reads it whole
                 if cuts == MAX_CUTS or not self._sent_copy.halve(messages):
                     raise self._too_long(error, messages, cuts) from None
@@ -88,19 +89,23 @@ class TaskModel(Model):
         return ContextFull(error.outcome, f"{error.cause}{tries}. {results}, or {LONGER_CONTEXT}")
 
     async def _ask(
-        self, messages: list[ModelMessage], parameters: ModelRequestParameters, attempt: ModelAttempt
+        self, messages: list[ModelMessage], parameters: ModelRequestParameters, must_reply: bool, attempt: ModelAttempt
     ) -> ModelResponse:
         endpoint = attempt.endpoint
         if endpoint not in self._models:
             self._models[endpoint] = await self._connections.enter_async_context(connected(endpoint, self._mind))
         wrapped = self._models[endpoint]
         conversation = wrapped.prepare_messages(messages)
+        offered = parameters
+        if must_reply:
+            offered = replace(parameters, function_tools=[])
+            self._sent_copy.has_changed_history = True
 
         async def send(copy: list[ModelMessage]) -> ModelResponse:
             is_changed = self._sent_copy.has_changed_history
             model = self._with_limits(without_stale_thinking(wrapped) if is_changed else wrapped, attempt, conversation)
             prepared = conversation if copy is messages else wrapped.prepare_messages(copy)
-            return await model.request(prepared, None, parameters)
+            return await model.request(prepared, None, offered)
 
         response = await self._sent_copy.send(messages, attempt, send)
         if response.finish_reason == "length":

@@ -7,9 +7,9 @@ journal, and pays only for what it had not reached.
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Sequence
 from contextlib import AsyncExitStack
-from typing import Any
+from typing import Any, Protocol
 
 from pydantic_ai import Agent, NativeOutput, ToolOutput, UnexpectedModelBehavior, UsageLimits
 from pydantic_ai.messages import ModelMessage, UserPromptPart
@@ -18,12 +18,24 @@ from hexdag_lab.agents.model_config import Mind, ModelQuestion, NoAnswer
 from hexdag_lab.core.runs.agent_calls import CallOutcome
 
 from .answer_calls import AnswerCalls
+from .call_allowance import CallAllowance
 from .note_reader import NoteReader, notes_text
 from .task_model import TaskModel
 from .task_tools import TaskTools, actions_among, toolset_of
 
-Review = Callable[[Any], Awaitable[str]]
-"""Gets an answer, and returns what the model is told next; empty if that answer is the result."""
+ANSWER_AGAIN = "Now answer again, with the whole result."
+
+
+class Supervisor(Protocol):
+    """Decides when a conversation is over. With one, the model's last allowed call has no tools."""
+
+    lab_tools: frozenset[str]  #: the tools that the lab has added. Whatever they raise is a fault of the machine
+
+    async def review(self, reply: str, calls: AnswerCalls, allowance: CallAllowance) -> str:
+        """Return what the model is told next; empty if its reply is the result."""
+
+    def last_call_text(self) -> str:
+        """Return what the model is told with its last allowed call."""
 
 
 async def work(
@@ -34,7 +46,7 @@ async def work(
     calls: int,
     reader: NoteReader,
     *,
-    review: Review | None = None,
+    supervisor: Supervisor | None = None,
 ) -> Any:
     """Let the model of the agent `name` call tools until it answers, and return that answer.
 
@@ -42,11 +54,11 @@ async def work(
         NoAnswer: If a limit is reached, no endpoint answers, or the model does not correct an invalid answer.
         NotRecorded: If a rehearsal has no answer.
     """
-    answers = AnswerCalls(mind, reader, actions_among(tools))
+    answers = AnswerCalls(mind, reader, actions_among(tools), supervisor.lab_tools if supervisor else frozenset())
+    allowance = CallAllowance(calls, reader, ends_in_words=supervisor is not None)
     async with AsyncExitStack() as connections:
         agent: Agent[None, Any] = Agent(
-            # A call for each note, or a note would fail a node that has used its last call for its answer.
-            TaskModel(mind, question, name, lambda: calls + len(reader.notes), connections),
+            TaskModel(mind, question, name, allowance, connections),
             name=name,
             output_type=_output_type(mind, question.form, has_tools=bool(tools)),
             instructions=question.instructions,
@@ -54,7 +66,7 @@ async def work(
             toolsets=[TaskTools(toolset_of(tools), answers)] if tools else [],
         )
         try:
-            output = await _converse(agent, question.prompt, reader, answers, review)
+            output = await _converse(agent, question.prompt, reader, answers, allowance, supervisor)
         except UnexpectedModelBehavior as error:
             cause = error.message.partition(". Consider raising")[0]  # that advice names options of pydantic-ai
             text = f"{name} gave no valid answer: {cause}; raise retries, or use a stronger model"
@@ -64,7 +76,12 @@ async def work(
 
 
 async def _converse(
-    agent: Agent[None, Any], prompt: str, reader: NoteReader, answers: AnswerCalls, review: Review | None
+    agent: Agent[None, Any],
+    prompt: str,
+    reader: NoteReader,
+    answers: AnswerCalls,
+    allowance: CallAllowance,
+    supervisor: Supervisor | None,
 ) -> Any:
     """Look at the notes before each request and after each answer, and go on until an answer has followed them all."""
     history: list[ModelMessage] = []
@@ -72,16 +89,19 @@ async def _converse(
         async with agent.iter(prompt, message_history=history, usage_limits=UsageLimits(request_limit=None)) as run:
             node = run.next_node
             while not agent.is_end_node(node):
-                if agent.is_model_request_node(node) and (notes := reader.look()):
-                    node.request.parts = [*node.request.parts, UserPromptPart(notes_text(notes))]
+                if agent.is_model_request_node(node):
+                    texts = [notes_text(notes)] if (notes := reader.look()) else []
+                    if supervisor is not None and allowance.must_reply:
+                        texts.append(supervisor.last_call_text())
+                    node.request.parts = [*node.request.parts, *map(UserPromptPart, texts)]
                 if agent.is_call_tools_node(node):
                     answers.expect(node.model_response.tool_calls)
                 node = await run.next(node)
         assert run.result is not None
         history = run.result.all_messages()
         if notes := reader.look():
-            prompt = f"{notes_text(notes)}\n\nNow answer again, with the whole result."
-        elif review is None or not (prompt := await review(run.result.output)):
+            prompt = f"{notes_text(notes)}\n\n{ANSWER_AGAIN}"
+        elif supervisor is None or not (prompt := await supervisor.review(run.result.output, answers, allowance)):
             return run.result.output
 
 

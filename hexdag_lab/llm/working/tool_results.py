@@ -19,6 +19,15 @@ class ResultFacts:
 
     pictures: tuple[ShownPicture, ...] = ()
     is_read_only: bool = False
+    stays_text: bool = False  #: its pictures follow in a message of their own
+
+
+@dataclass(frozen=True)
+class LabResult:
+    """The result of a tool that the lab has added. Its text has the lab's own words, and marks the rest as data."""
+
+    text: str
+    pictures: tuple[ShownPicture, ...]
 
 
 def result_for_model(tool: str, result: Any, mind: Mind, *, is_read_only: bool = False) -> ToolReturn:
@@ -30,6 +39,8 @@ def result_for_model(tool: str, result: Any, mind: Mind, *, is_read_only: bool =
     Raises:
         ContextFull: If the result is too large for any model.
     """
+    if isinstance(result, LabResult):
+        return ToolReturn(result.text, metadata=ResultFacts(result.pictures, is_read_only, stays_text=True))
     try:
         whole = WholeInputs({tool: result}, reader=mind)
     except ContextFull as error:

@@ -1,0 +1,34 @@
+"""`CallAllowance`: how often an agent may still call its model for one node."""
+
+from __future__ import annotations
+
+from .note_reader import NoteReader
+
+
+class CallAllowance:
+    """The agent's `calls=`. With `ends_in_words`, the last of those has no tools.
+
+    Attributes:
+        made: The calls so far, also those that were replayed.
+    """
+
+    def __init__(self, calls: int, reader: NoteReader, *, ends_in_words: bool) -> None:
+        self._calls, self._reader = calls, reader
+        self._ends_in_words = ends_in_words
+        self._earlier_notes = 0
+        self.made = 0
+
+    @property
+    def left(self) -> int:
+        # A call for each note, or a note would fail a node that has used its last call for its answer.
+        return self._calls + len(self._reader.notes) - self._earlier_notes - self.made
+
+    @property
+    def must_reply(self) -> bool:
+        """Whether the next call gets no tools."""
+        return self._ends_in_words and self.left == 1
+
+    def renew(self) -> None:
+        """Allow all calls again."""
+        self.made = 0
+        self._earlier_notes = len(self._reader.notes)
