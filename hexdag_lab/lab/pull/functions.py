@@ -202,6 +202,8 @@ class FunctionMerge:
             if site.functions and site.functions[-1].cell.file != file:
                 raise Unwritable("it shares a function of another module; give it a function of its own")
             expression = f"{getattr(site.functions and site.functions[-1].node, 'name', function.name)}_v{version}"
+            if site.kind == "task" and not space.project.bound(file, function.name):
+                expression = function.name  # a task has no earlier function to tell it from
             while (found := space.project.bound(file, expression)) and (
                 function.identity not in space.project.identities(found[-1], "")
             ):

@@ -15,7 +15,7 @@ from hexdag_lab.core.dag.code.source.literals import Literals
 from hexdag_lab.core.dag.code.source.pieces import NodeCode, Piece, code_in, identity_of, value_identity
 from hexdag_lab.core.dag.code.source.text_nodes import full_source, is_text, own_params, undecorated
 from hexdag_lab.core.dag.code.syntax import bound_by, global_names, parsed
-from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.dag import Dag, Entry
 from hexdag_lab.core.dag.formats.spec_data import PLAIN_FIELDS
 from hexdag_lab.core.dag.node import CALLBACKS, DEFAULTS, MODELS, REPLACED, NodeSpec, part_of
 from hexdag_lab.core.dag.tasks import VERSION, is_task, run_inputs_of
@@ -147,7 +147,7 @@ def histories(state: RunState, *, notebook: bool, earlier: FunctionText, user: s
             module=source.module if source else spec.code.module,
             code=_code(spec, source, earlier),
             settings=_settings(spec, source, version.dag),
-            deps=_deps(spec, version.dag),
+            deps=_deps(version.dag.entries[name]),
             in_file=in_file and not is_forked,
             own_code=(in_file or is_reload) and not is_text(spec),
             by_colleague=by_colleague,
@@ -159,9 +159,18 @@ def histories(state: RunState, *, notebook: bool, earlier: FunctionText, user: s
     return nodes
 
 
-def _deps(spec: NodeSpec, dag: Dag) -> frozenset[str]:
+def with_entry(revision: NodeRevision, entry: Entry) -> NodeRevision:
+    """Return a revision with another spec and other wires. The spec must have its source."""
+    spec = entry.spec
+    assert spec.source is not None
+    settings = _settings(spec, spec.source, revision.version.dag)
+    return revision._replace(spec=spec, code=code_in(spec.source), settings=settings, deps=_deps(entry))
+
+
+def _deps(entry: Entry) -> frozenset[str]:
     """Return what a file has to name in `deps` or `after`. For a task, that includes the run's inputs."""
-    unnamed = (wire.up for wire in dag.wires(spec.name) if spec.input_for(wire.param or "") != wire.up)
+    spec = entry.spec
+    unnamed = (wire.up for wire in entry.wires if spec.input_for(wire.param or "") != wire.up)
     return frozenset([*unnamed, *run_inputs_of(spec)])
 
 

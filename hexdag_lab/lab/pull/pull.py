@@ -29,6 +29,7 @@ from hexdag_lab.lab.source_change import stored_functions
 from hexdag_lab.lab.source_check import changed_sources, plan_of
 
 from . import files
+from .answers import with_answers_as_functions
 from .cells import SourceCell, changed_cells
 from .changed_cells import FileEdit, cell_edits, module_edits, paired_edit
 from .commit_subject import authors_of, title_of_versions
@@ -222,7 +223,7 @@ def _merged(target: Path, nodes: Mapping[str, NodeHistory]) -> tuple[Merged, lis
         _check_syntax(documents, nodes, strict=target.suffix.lower() != ".ipynb" and not target.is_dir())
         whole = Project(tuple(cell for document in documents for cell in document.cells))
         graph = without_study_cells(whole, nodes)
-        merged = merge(graph, nodes)
+        merged = merge(graph, with_answers_as_functions(nodes, graph))
         project = with_cells_again(merged.project, (cell for cell in whole.cells if cell not in graph.cells))
         cells = {document.name: project.files.get(document.name, []) for document in documents}
         changed = [one for one in documents if _texts(one.cells) != _texts(cells[one.name])]

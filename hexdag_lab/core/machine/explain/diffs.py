@@ -31,6 +31,7 @@ from hexdag_lab.core.runs.pinned import SETTINGS
 from hexdag_lab.core.runs.run import Outcome
 from hexdag_lab.core.runs.value import ValueRef
 
+from .answers import exported_answer
 from .conversation import previous
 
 
@@ -360,9 +361,9 @@ def version_code(state: RunState, number: int, *, earlier: FunctionText | None =
     version = state.versions[number - 1]
     nodes = version.nodes if number < state.version else state.nodes
     # A plan need not use all inputs of its run, and `lab.start` would refuse the others.
-    used = {
-        name: version.inputs[name] for entry in version.dag.entries.values() for name in taken(entry, version.inputs)
-    }
+    as_function = partial(exported_answer, version.dag, version.inputs)
+    entries = [as_function(name, is_taken=lambda *_: False) or entry for name, entry in version.dag.entries.items()]
+    used = {name: version.inputs[name] for entry in entries for name in taken(entry, version.inputs)}
     inputs = {name: value_text(name, kept) if is_json(kept) else "..." for name, kept in sorted(used.items())}
     lacks = [f"the input {name}: {version.inputs[name].size:,} bytes" for name, text in inputs.items() if text == "..."]
     lacks += [f"the input {name}: a secret" for name, text in inputs.items() if '"<hidden>"' in text]
@@ -370,4 +371,6 @@ def version_code(state: RunState, number: int, *, earlier: FunctionText | None =
     lacks += [f"the older result of {name}: {rec.why_stale}" for name, rec in sorted(nodes.items()) if rec.why_stale]
     files = [path for rec in nodes.values() if rec.files for path in rec.files.paths]
     title = f"Version {number} of the run {state.run}."
-    return module_text(version.dag, title=title, inputs=inputs, lacks=lacks, files=files, earlier=earlier)
+    return module_text(
+        version.dag, title=title, inputs=inputs, lacks=lacks, files=files, earlier=earlier, as_function=as_function
+    )

@@ -19,7 +19,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import count
 from types import ModuleType
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Protocol
 
 from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.base.typed import Typed
@@ -27,7 +27,7 @@ from hexdag_lab.core.base.wording import first_few, natural
 from hexdag_lab.core.dag.code.secrets import masked
 from hexdag_lab.core.dag.code.source.definitions import Definition, NodeSource, file_text, import_of, needed
 from hexdag_lab.core.dag.code.source.literals import Literals, bracketed, node_call, node_options, quoted
-from hexdag_lab.core.dag.code.source.text_nodes import own_data
+from hexdag_lab.core.dag.code.source.text_nodes import full_source, own_data
 from hexdag_lab.core.dag.code.syntax import bindings, body_of, compiled, packages_in, parsed
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.shown_tasks import shown_params
@@ -35,6 +35,7 @@ from hexdag_lab.core.dag.structure.entry import Entry
 from hexdag_lab.core.dag.tasks import TEXT, TITLE, VERSION, is_task, task_name
 from hexdag_lab.core.dag.wiring import wire
 
+from .exported_answers import IsTaken
 from .exported_clients import is_client, runnable_client
 from .statements import readable
 from .text_diff import NO_SOURCE, ONLY_FUNCTION, FunctionText, source_or_note
@@ -56,6 +57,15 @@ def _unpack(modules):
     return folder'''
 
 
+_OWN_NAMES = ("dag", "inputs", "hx", "Wire")  #: which the exported file binds itself
+
+
+class AnswerAsFunction(Protocol):
+    """Returns a node with its answer as an ordinary function; None if it has none. See `exported_answers`."""
+
+    def __call__(self, name: str, *, is_taken: IsTaken, module: str) -> Entry | None: ...
+
+
 class ExportedModule(NamedTuple):
     """The text of a module, and a warning if its model clients need an edit before it runs."""
 
@@ -71,6 +81,7 @@ def module_text(
     lacks: Iterable[str],
     files: Iterable[str],
     earlier: FunctionText | None,
+    as_function: AnswerAsFunction,
 ) -> ExportedModule:
     """Return a module that defines `dag`.
 
@@ -81,9 +92,10 @@ def module_text(
         lacks: What the module lacks for other reasons than its code.
         files: The files that the nodes have read.
         earlier: Finds the functions of nodes that earlier releases have stored.
+        as_function: Makes an ordinary function of an agent's answer.
     """
     upstream_first = sorted(dag, key=lambda name: (dag.level(name), natural(name)))
-    entries = [dag.entries[name] for name in upstream_first]
+    entries = _with_answers_as_functions([dag.entries[name] for name in upstream_first], as_function)
     functions = [entry for entry in entries if not is_task(entry.spec)]
     sources = {entry.spec.name: readable(source_or_note(entry.spec, earlier)) for entry in functions}
     project = _Project(_top_module(list(sources.values())))
@@ -106,6 +118,32 @@ def module_text(
     if not clients_lack:
         return ExportedModule(text)
     return ExportedModule(text, f"this code is incomplete ({'; '.join(clients_lack)}); fill that in before you run it")
+
+
+def _with_answers_as_functions(entries: Sequence[Entry], as_function: AnswerAsFunction) -> list[Entry]:
+    """Return the nodes with each answer as a function of the top module, whose helpers clash with no other name."""
+    if all(entry.spec.answer is None for entry in entries):
+        return list(entries)
+    specs = [entry.spec for entry in entries]
+    sources = [source for spec in specs if not is_task(spec) and (source := full_source(spec))]
+    top = _top_module(sources)
+    texts_by_name = dict.fromkeys([*_OWN_NAMES, *(spec.name for spec in specs)], "")
+    for part in (part for source in sources for part in source.definitions if part.module == top):
+        texts_by_name |= _texts_by_name(part)
+
+    def is_taken(name: str, text: str) -> bool:
+        return texts_by_name.get(name, text) != text
+
+    functions = []
+    for entry in entries:
+        name = entry.spec.name
+        # A function named "max" or "dag" would hide that name from all other code of the top module.
+        module = f"answer_{name}" if name in _OWN_NAMES or hasattr(builtins, name) else top
+        function = as_function(name, is_taken=is_taken, module=module)
+        if function is not None and function.spec.source is not None:
+            texts_by_name |= _texts_by_name(function.spec.source.definitions[-1])
+        functions.append(function or entry)
+    return functions
 
 
 def _not_stored(sources: Mapping[str, NodeSource]) -> Iterator[str]:

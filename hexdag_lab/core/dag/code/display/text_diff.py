@@ -19,6 +19,7 @@ from typing import Any, NamedTuple
 from hexdag_lab.core.base.safe_text import python_lines, visible
 from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.wording import natural
+from hexdag_lab.core.dag.answer import Answer
 from hexdag_lab.core.dag.cells import Prompts
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.code.identity.function_code import defaults_in
@@ -181,13 +182,28 @@ class Differ:
             new = _entry_after(change, name, old, changed_wires.get(name, {}))
             if any(self._hidden.covers(entry.spec) for entry in (old, new) if entry is not None):
                 self.section(name, old="", new=f"# This change is {HIDDEN}.", whole=False)
-            elif old and new and (texts := form.changed_texts(old.spec, new.spec, self._prompts)) is not None:
+                continue
+            self._add_answer_diff(name, old and old.spec.answer, new and new.spec.answer)
+            if old and new and _differs_only_in_answer(old, new):
+                continue
+            if old and new and (texts := form.changed_texts(old.spec, new.spec, self._prompts)) is not None:
                 self._add_text_diffs(texts)
             elif not (form.defines_nodes and self._is_worded(old, new)):
                 self._add_node_diff(name, old, new, still_used, in_words=False)
             elif old or new:
                 steps.append(self._add_step(name, old, new, still_used))
         self._steps += in_running_order(steps, change.edges_added)
+
+    def _add_answer_diff(self, name: str, old: Answer | None, new: Answer | None) -> None:
+        """Add the whole code of a node's answer, since a voter has to judge all of it, and not only its changes."""
+        if old == new:
+            return
+        old_text, new_text = _answer_text(old), _answer_text(new)
+        if old_text == new_text:
+            new_text += "\n# The code is the same. Only the words, or the data that they are about, are new."
+        old_name = f"{self._old_label}/{name}" if old else "/dev/null"
+        new_name = f"{self._new_label}/{name}" if new else "/dev/null"
+        self._sections.append(_unified(old_text, new_text, old_name, new_name, context=len(old_text)))
 
     def _is_worded(self, *sides: Entry | None) -> bool:
         if self._known is None:
@@ -412,6 +428,19 @@ class Differ:
         return secrets
 
 
+def _answer_text(answer: Answer | None) -> str:
+    if answer is None:
+        return ""
+    code = masked_code(answer.source).rstrip()
+    return code if answer.sandbox is not None else f"# This code runs without a sandbox.\n{code}"
+
+
+def _differs_only_in_answer(old: Entry, new: Entry) -> bool:
+    if old.spec.answer == new.spec.answer or old.wires != new.wires:
+        return False
+    return new.spec.but(answer=old.spec.answer) == old.spec
+
+
 def _long_values(side: DiffSide, other: DiffSide | None) -> list[str]:
     """Return an assignment for each parameter whose value is too long for a step, on this side or on the other."""
     values, other_values = side.values, other.values if other else {}
@@ -599,10 +628,9 @@ def _lines_on_values(
 
 
 @lru_cache(maxsize=256)  # screens ask for the diffs of open proposals again and again
-def _unified(old: str, new: str, old_name: str, new_name: str) -> str:
-    return "".join(
-        f"{visible(line)}\n" for line in unified_diff(_lines(old), _lines(new), old_name, new_name, lineterm="")
-    )
+def _unified(old: str, new: str, old_name: str, new_name: str, context: int = 3) -> str:
+    lines = unified_diff(_lines(old), _lines(new), old_name, new_name, n=context, lineterm="")
+    return "".join(f"{visible(line)}\n" for line in lines)
 
 
 def _with_lines_replaced(text: str, replacements: dict[str, str]) -> str:

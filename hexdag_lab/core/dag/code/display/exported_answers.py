@@ -1,0 +1,190 @@
+"""An agent's answer as an ordinary function, for an exported module, a pulled file or a cell.
+
+Only text is read and written here. The answer's code is never imported or run.
+
+Its imports, helpers and constants stand above the function, as the agent has written them. If one of their names
+means something else where the text goes, all of it is enclosed in one function, which binds only the node's name.
+"""
+
+from __future__ import annotations
+
+import ast
+import builtins
+from collections.abc import Callable, Collection, Mapping
+from dataclasses import replace
+from hashlib import sha256
+
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.secrets import masked_words
+from hexdag_lab.core.dag.code.identity.function_code import Code, Param, defaults_in
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.dag.code.source.capture import SECRET
+from hexdag_lab.core.dag.code.source.definitions import Definition, NodeSource, needed
+from hexdag_lab.core.dag.code.syntax import (
+    Function,
+    bindings,
+    body_of,
+    bound_by,
+    compiled,
+    first_line,
+    global_names,
+    lines_of,
+    parsed,
+)
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.dag.structure.entry import Entry
+from hexdag_lab.core.dag.tasks import is_task, task_of
+from hexdag_lab.core.dag.wiring import MANY, Wire
+
+IsTaken = Callable[[str, str], bool]
+"""Takes a name and the statement that binds it. Returns whether the name means something else in the target."""
+
+_INDENT = "    "
+
+
+def question_of(spec: NodeSpec) -> str:
+    """Return what a node asks of its agent, without keys: the text of a task, or the docstring of a function."""
+    if (task := task_of(spec)) is not None:
+        return masked_words(task.text)
+    function = _asking_function(spec)
+    docstring = None if function is None else ast.get_docstring(function)
+    return masked_words(docstring or spec.name)
+
+
+def as_function(
+    entry: Entry, run_inputs: Mapping[str, str], *, graph_names: Collection[str], is_taken: IsTaken, module: str
+) -> Entry:
+    """Return an answered node as one that needs no agent. It has only the text of its code, so it cannot run.
+
+    That text is the last of `spec.source.definitions`: the function, with its question and its author above it.
+
+    Args:
+        entry: The answered node.
+        run_inputs: The run's inputs that it gets, by parameter.
+        graph_names: The nodes and inputs of the run. A parameter with such a name would be filled.
+        is_taken: Tells which names the text must not bind.
+        module: Where the function goes, unless it needs definitions of the asking function's module.
+    """
+    spec = entry.spec
+    assert spec.answer is not None
+    code = masked_code(spec.answer.source).rstrip() + "\n"
+    parameters = _parameters(code, spec.name)
+    upstreams = {wire.up if wire.param == MANY else wire.param: wire.up for wire in entry.wires if wire.param}
+    sources = {param: source for param, source in {**run_inputs, **upstreams}.items() if param in parameters}
+    values = _values(spec, [param for param in parameters if param not in sources])
+    filled = [param for param in parameters if param in sources or param in values]
+
+    result_type, owners = _owners_definitions(spec)
+    would_be_filled = any(param in graph_names for param in parameters if param not in filled)
+    if (result_type or would_be_filled or not _can_stand_alone(code, spec.name, is_taken)) and (
+        enclosed := _enclosed(code, spec.name, filled, result_type)
+    ):
+        code, parameters = enclosed, filled
+
+    module = spec.source.module if owners and spec.source else module
+    lacks = "" if masked_code(spec.answer.source) == spec.answer.source else SECRET
+    uses = tuple(part.place for part in owners)
+    function = Definition(module, spec.name, "proposed", _with_heading(code, spec), uses, lacks)
+    options = spec.source.options if spec.source else ()
+    params_of_code = tuple(Param(param, required=param in filled) for param in parameters)
+
+    params_by_source = {source: param for param, source in sources.items()}
+    wires = tuple(Wire(wire.up, params_by_source.get(wire.up) if wire.param else None) for wire in entry.wires)
+    # An upstream that only sets the order would fill the one parameter that is left for an input of the run.
+    has_unread_upstream = any(wire.param is None for wire in wires)
+    inputs = {
+        param: source
+        for param, source in sources.items()
+        if source not in (param, f"{spec.name}.{param}") or (has_unread_upstream and source == run_inputs.get(param))
+    }
+    plain = spec.but(params=values, inputs={}, code=_code(spec, function, params_of_code), agent=None, answer=None)
+    plain = replace(plain, inputs=inputs, version=None if is_task(spec) else spec.version)
+    source = NodeSource(module, spec.name, (*owners, function), options, uses)
+    return Entry(replace(plain, source=source), wires)
+
+
+def _code(spec: NodeSpec, function: Definition, params: tuple[Param, ...]) -> Code:
+    return Code(spec.name, function.module, sha256(function.text.encode(errors="replace")).digest(), params)
+
+
+def _function_in(code: str, name: str) -> Function | None:
+    functions = (part for part in reversed(body_of(code)) if isinstance(part, Function))
+    return next((function for function in functions if function.name == name), None)
+
+
+def _parameters(code: str, name: str) -> list[str]:
+    function = _function_in(code, name)
+    return [] if function is None else [arg.arg for arg in (*function.args.args, *function.args.kwonlyargs)]
+
+
+def _asking_function(spec: NodeSpec) -> Function | None:
+    """Return the owner's function of a node with `agent=`."""
+    if spec.source is None or is_task(spec):
+        return None
+    place = spec.source.module, spec.source.call
+    texts = (part.text for part in spec.source.definitions if part.place == place)
+    return _function_in(next(texts, ""), spec.source.call)
+
+
+def _values(spec: NodeSpec, parameters: Collection[str]) -> dict[str, object]:
+    """Return the values that a node with `agent=` gives to these parameters of its answer."""
+    if is_task(spec):
+        return {}
+    values = {**defaults_in(spec.code.defaults), **spec.params}
+    return {param: values[param] for param in parameters if param in values}
+
+
+def _owners_definitions(spec: NodeSpec) -> tuple[str, list[Definition]]:
+    """Return a node's return annotation if it names a class of the owner's, and what that and its options use.
+
+    The lab makes such an object of the answer's plain data, so the function has to do that from now on."""
+    if spec.source is None:
+        return "", []
+    known = {part.place: part for part in spec.source.definitions}
+    function = _asking_function(spec)
+    annotation = ast.unparse(function.returns) if function and function.returns else ""
+    places = [(spec.source.module, name) for name in sorted(global_names(annotation))]
+    if any(part.kind == "class" for part in needed(places, known)):
+        return annotation, needed([*spec.source.uses, *places], known)
+    return "", needed(spec.source.uses, known)
+
+
+def _can_stand_alone(code: str, name: str, is_taken: IsTaken) -> bool:
+    """Whether each statement defines names of its own, which no other code reads with another meaning."""
+    names = [bound_by(statement) for statement in body_of(code)]
+    all_names = [bound for group in names for bound in group]
+    if not all(names) or len(set(all_names)) < len(all_names):
+        return False
+    helpers = {helper: text for helper, text in bindings(code).items() if helper != name}
+    return not any(hasattr(builtins, helper) or is_taken(helper, text) for helper, text in helpers.items())
+
+
+def _enclosed(code: str, name: str, parameters: list[str], result_type: str) -> str:
+    """Return one function that holds all of the code, and calls it; empty if it would then do something else."""
+    nodes = list(ast.walk(parsed(code)))
+    if any(isinstance(node, ast.Global) for node in nodes) or bindings(code).keys() & set(parameters):
+        return ""
+    strings = (node for node in nodes if isinstance(node, ast.Constant | ast.JoinedStr))
+    inside_strings = {number for node in strings for number in range(node.lineno + 1, (node.end_lineno or 0) + 1)}
+    lines = [f"def {name}({', '.join(parameters)}):\n"]
+    for number, line in enumerate(lines_of(code), 1):
+        lines.append(line if number in inside_strings or not line.strip() else _INDENT + line)
+    value = f"{name}({', '.join(f'{param}={param}' for param in parameters)})"
+    if result_type:
+        lines.append(f"\n{_INDENT}import pydantic\n")
+        value = f"pydantic.TypeAdapter({result_type}).validate_python({value})"
+    text = "".join([*lines, f"\n{_INDENT}return {value}\n"])
+    body = body_of(text)
+    return text if body and compiled(ast.Module(body, [])) else ""
+
+
+def _with_heading(code: str, spec: NodeSpec) -> str:
+    """Put the question and the author above the function, as comments."""
+    assert spec.answer is not None
+    # The mark keeps a line such as "%%" from beginning a cell of a script.
+    heading = [f"# > {safe_line(line)}".rstrip() for line in question_of(spec).strip().splitlines()]
+    edit = ", and edited since" if spec.answer.is_edited else ""
+    heading.append(f"# Written by the agent {safe_line(spec.agent or '')}{edit}.")
+    function, lines = _function_in(code, spec.name), lines_of(code)
+    start = 0 if function is None else first_line(function) - 1
+    return "".join([*lines[:start], *(f"{line}\n" for line in heading), *lines[start:]]).rstrip()

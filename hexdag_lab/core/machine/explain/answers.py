@@ -1,0 +1,115 @@
+"""The answer of an agent that computes, in words: what its card and its node's panel have to say."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import NamedTuple
+
+from hexdag_lab.core.base.safe_text import safe, safe_line
+from hexdag_lab.core.base.secrets import masked_words
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.answer import Answer
+from hexdag_lab.core.dag.code.display.exported_answers import IsTaken, as_function, question_of
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.dag.dag import Dag, Entry
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.machine.answers import computes, question_digest, why_words_are_stale
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.core.runs.inputs import names_no_input, taken_by_parameter
+from hexdag_lab.core.runs.run import NodeState
+
+from .alert import Alert
+
+NEW_WORDS = "Explain the present result"  #: the note that asks for new words
+HIDDEN_WORDS = "Its words and its result are not shown, because of preview=False."
+NOT_COMPUTED = "Not computed: the agent has answered in words alone."
+NOT_REVIEWED = "Not reviewed: nobody has said yes or no to this answer."
+
+
+class ShownAnswer(NamedTuple):
+    """An answer as any reader may see it: without keys and control characters. Only the remarks are the lab's own.
+
+    Attributes:
+        words: Empty if `is_hidden`, since they quote the result.
+        stale: What the words were written for, such as "earlier data"; empty if they fit the result.
+        remarks: What a reader should know before trusting it, a sentence each.
+    """
+
+    node: str
+    question: str
+    words: str = ""
+    code: str = ""
+    is_hidden: bool = False
+    stale: str = ""
+    remarks: tuple[str, ...] = ()
+
+
+def proposed_answer(state: RunState, proposal: Proposal) -> ShownAnswer | None:
+    """Return the answer that a proposal is; None for any other proposal. Its doubts are in `answer_alert`."""
+    spec = proposal.changeset.new_specs.get(proposal.node) if proposal.is_answer else None
+    if spec is None or spec.answer is None:
+        return None
+    return _shown(state.versions[proposal.base - 1].dag, spec, spec.answer)
+
+
+def answer_of_node(state: RunState, name: str) -> ShownAnswer | None:
+    """Return the answer of a node whose agent computes; None until it has one, and for any other node."""
+    spec, rec = state.dag.nodes.get(name), state.nodes.get(name)
+    if spec is None or rec is None or not computes(state, spec):
+        return None
+    if spec.answer is None:
+        is_words_alone = rec.state is NodeState.SUCCEEDED and not rec.set_by
+        return ShownAnswer(name, safe(question_of(spec)), remarks=(NOT_COMPUTED,)) if is_words_alone else None
+    shown = _shown(state.dag, spec, spec.answer)
+    remarks = [*shown.remarks, *_doubts(spec.answer)]
+    if _is_unreviewed(state, name):
+        remarks.append(NOT_REVIEWED)
+    return shown._replace(stale=why_words_are_stale(state, name), remarks=tuple(remarks))
+
+
+def _shown(dag: Dag, spec: NodeSpec, answer: Answer) -> ShownAnswer:
+    shown = ShownAnswer(spec.name, safe(question_of(spec)), code=safe(masked_code(answer.source)))
+    above = dag.above(spec.name) if spec.name in dag else ()
+    if spec.hides_result or any(dag.nodes[name].hides_result for name in above):
+        return shown._replace(is_hidden=True, remarks=(HIDDEN_WORDS,))
+    return shown._replace(words=safe(masked_words(answer.words)))
+
+
+def _is_unreviewed(state: RunState, name: str) -> bool:
+    return False
+
+
+def _doubts(answer: Answer) -> list[str]:
+    doubts = []
+    if answer.sandbox is None:
+        doubts.append("Its code runs without a sandbox, because its agent has sandbox=False.")
+    if answer.other_tools:
+        doubts.append(safe_line(f"Its agent has also used {listed(answer.other_tools)}, which new data will not call again."))
+    return doubts
+
+
+def answer_alert(state: RunState, proposal: Proposal) -> Alert | None:
+    spec = proposal.changeset.new_specs.get(proposal.node) if proposal.is_answer else None
+    doubts = [] if spec is None or spec.answer is None else _doubts(spec.answer)
+    if not doubts:
+        return None
+    return Alert(kind="answer", tone="warn", headline=doubts[0], details=doubts[1:])
+
+
+def describe_stale(answer: ShownAnswer) -> str:
+    return f"These words were written for {answer.stale}."
+
+
+def exported_answer(
+    dag: Dag, inputs: Mapping[str, object], name: str, *, is_taken: IsTaken, module: str = "__main__"
+) -> Entry | None:
+    """Return an answered node as an ordinary function; None if it has no answer to its present question.
+
+    The last of its `spec.source.definitions` is the text for a file or a cell. `is_taken` and `module` are those of
+    `as_function`, and `inputs` are the run's."""
+    entry = dag.entries[name]
+    if entry.spec.answer is None or entry.spec.answer.question != question_digest(entry):
+        return None
+    run_inputs = {key: key for key in inputs} if names_no_input(entry) else taken_by_parameter(entry, inputs)
+    return as_function(entry, run_inputs, graph_names={*dag, *inputs}, is_taken=is_taken, module=module)
