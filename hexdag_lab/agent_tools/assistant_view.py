@@ -90,7 +90,7 @@ class AssistantView:
 
     def preview(self, node: str) -> Preview:
         """The preview of a node's result."""
-        return self._shown(node, self.view.result_preview(node))
+        return self.visible_part(node, self.view.result_preview(node))
 
     def whole_text(self, node: str, read: Read) -> str:
         """A result of plain data, with the texts that its preview cuts; "" for others, or if it may not be seen."""
@@ -145,7 +145,7 @@ class AssistantView:
         metrics = [c for c in found.metrics if c.name in known.get(c.node, ()) or _is_usual_metric(c.name)]
         previews = {}
         for node, pair in found.previews.items():
-            old, new = (self._shown(node, preview) for preview in pair)
+            old, new = (self.visible_part(node, preview) for preview in pair)
             previews[node] = (old, new._replace(text="other values") if old.text == new.text else new)
         runs = [self.run, *(side for side in sides if isinstance(side, Run))]
         inputs = {key.rpartition(".")[2] for run in runs for version in run.versions for key in version.inputs}
@@ -198,7 +198,7 @@ class AssistantView:
                 return template
         return None
 
-    def _shown(self, node: str, preview: Preview) -> Preview:
+    def visible_part(self, node: str, preview: Preview) -> Preview:
         """The part of a result's preview that the assistant may see: without `rows=True`, no data."""
         if node in self.hidden:
             return Preview("text", HIDDEN)

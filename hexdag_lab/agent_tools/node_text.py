@@ -11,12 +11,14 @@ from typing import Literal
 
 from hexdag_lab.agents.prompt_context import TOKENS, WORDS, framed, framed_lines, node_line, tokens_of
 from hexdag_lab.core.base.wording import and_more
+from hexdag_lab.core.machine.explain.answers import answer_of_node
 from hexdag_lab.core.machine.explain.outdated import outdated
 from hexdag_lab.core.machine.queues.table import is_stage
 from hexdag_lab.lab import Run
 from hexdag_lab.serialization.preview import Preview, parts_of
 from hexdag_lab.worker.failures import shortened
 
+from .answer_text import words_text
 from .assistant_view import AssistantView
 from .source_text import function_text
 
@@ -37,6 +39,12 @@ def node_text(run: Run | AssistantView, name: str, parts: Sequence[NodePart] = (
         head += f"\nwhy: {framed(reason, f'state of {name}')}"
     told, left = [head], max(0, tokens - tokens_of(head))
     wanted = list(dict.fromkeys(parts or BRIEF))
+    answer = None if name in seen.hidden else answer_of_node(view.state, name)
+    if answer is not None and "result" in wanted:
+        told.append(f"words: {words_text(answer, left // 3, rows=seen.values)}")
+        left = max(0, left - tokens_of(told[-1]))
+        if answer.code and not parts:
+            wanted.append("source")
     for place, part in enumerate(wanted):
         text = _PARTS[part](seen, name, left // (len(wanted) - place), bool(parts))
         if parts and not text and part in ("inputs", "result") and is_stage(view.state, name):

@@ -43,6 +43,7 @@ from hexdag_lab.core.base.wording import counted
 from hexdag_lab.core.dag.catalog import Operation
 from hexdag_lab.core.dag.changeset import Changeset, Handling
 from hexdag_lab.core.dag.code.display.hidden import HIDDEN
+from hexdag_lab.core.machine.explain.answers import proposed_answer
 from hexdag_lab.core.machine.explain.diffs import versions_diff
 from hexdag_lab.core.machine.proposals.electorate import may_vote
 from hexdag_lab.core.machine.proposals.tool_voters import visible_to
@@ -74,6 +75,7 @@ from .fixes import FIXES, problem_of, why_of, with_fix
 from .node_text import NodePart, metrics_text, node_text
 from .outcome import OutcomeText, outcome_of, receipt_of, rivals_of, thread_text
 from .pages import WHOLE, compact, size_of
+from .proposed_answer_text import proposed_answer_text, proposed_figures
 from .source_text import experiment_text, source_text
 from .studies import hidden_code, hidden_nodes, study_for
 
@@ -662,7 +664,12 @@ class Toolbox:
             raise _unknown(proposal)
         found = visible_to(view.state, view.state.proposals[proposal], self.agent)
         values = seen.values and not self._is_unreadable_call(proposal)
-        text = proposal_text(found, view.state, tokens, values=values, hidden=seen.hidden_code)
+        figures = []
+        if (answer := proposed_answer(view.state, found)) is not None:
+            text = proposed_answer_text(seen, found, answer, tokens)
+            figures = proposed_figures(seen, found) if tokens == WHOLE else []
+        else:
+            text = proposal_text(found, view.state, tokens, values=values, hidden=seen.hidden_code)
         text += thread_text(view.state, found, self.agent, tokens // 2, values=seen.values, hidden=seen.hidden_code)
         if values and (case := case_so_far_text(case_so_far(view, found))):
             text += f"\n{case}"
@@ -672,7 +679,8 @@ class Toolbox:
         text = "\n\n".join([text, *tested_text(view, proposal, stages)])
         tally = str(view.proposals[proposal].tally)
         why = why_of(found) if found.terminal else self.lab.proposal(proposal).why
-        return {**self._state(proposal), "text": text, "tally": tally, "why": why, **self.study_facts(proposal)}
+        fields = {**self._state(proposal), "text": text, "tally": tally, "why": why, **self.study_facts(proposal)}
+        return fields | first_images(figures) if figures else fields
 
 
 def first_images(figures: Sequence[str]) -> dict[str, Any]:

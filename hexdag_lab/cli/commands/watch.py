@@ -74,6 +74,8 @@ def add(commands: Commands) -> None:
     replay.add_argument(
         "--at", type=int, default=None, metavar="SEQ", help="show the state of the run after that event"
     )
+    text = "show a node's result; for an agent's answer, also its words and code"
+    commands.add("result", _result, text, "run", "node")
     commands.add("story", _story, "list what happened to a node", "run", "node")
 
 
@@ -227,7 +229,8 @@ def _inbox(options: argparse.Namespace) -> None:
                 continue
             run = lab.open_run(run_of(proposal.id))
             state = run.view.state
-            terminal.print_card(console, state, add_row_texts(run, state.proposals[proposal.id]), viewer)
+            card = add_row_texts(run, state.proposals[proposal.id])
+            terminal.print_card(console, state, card, viewer, read=reader_of(run.view))
             for line in trial_lines(run.view, proposal.id, viewer):
                 console.print(line, soft_wrap=True)
             if words := card_model.whole(state, state.proposals[proposal.id], viewer, mark="│ "):
@@ -330,6 +333,30 @@ def _replay(options: argparse.Namespace) -> None:
             text = sentence(event, proposals=run.feed.state.proposals)
             if text:  # routine items and calls have no sentence
                 console.print(f"{event.seq:5}  {when}  {text}", soft_wrap=True)
+
+
+def _result(options: argparse.Namespace) -> None:
+    from hexdag_lab.core.machine.explain.answers import answer_of_node
+    from hexdag_lab.core.machine.explain.outdated import outdated
+    from hexdag_lab.views.render.terminal_answers import answer_parts, result_parts, section
+
+    with watched(options.store) as lab:
+        view, console = lab.open_run(options.run).view, screen()
+        node = view.node(options.node)
+        result = view.result_preview(options.node)
+        answer = answer_of_node(view.state, options.node)
+        if answer is None:
+            parts = list(result_parts(result))
+        else:
+            parts = [*answer_parts(view.id, answer, result), *section("Code", answer.code)]
+        for part in parts:
+            console.print(part)
+        if node.state != "SUCCEEDED":
+            console.print(f"{options.node} has no result: {node.why or node.state.lower()}")
+        elif not parts:
+            console.print(f"the result of {options.node} has no preview")
+        if stale := outdated(view.state).get(options.node):
+            console.print(f"the result is stale: {stale}")
 
 
 def _story(options: argparse.Namespace) -> None:

@@ -50,6 +50,24 @@ class GraphChange(NamedTuple):
         return ", ".join(parts)
 
 
+class AnswerSubject(NamedTuple):
+    """The answer of an agent that computes."""
+
+    node: str
+
+    @property
+    def kind(self) -> str:
+        return "replace_node"
+
+    @property
+    def summary(self) -> str:
+        return f"code and words for {self.node}"
+
+    @property
+    def action(self) -> str:
+        return f"give {self.node} its code and words"
+
+
 class BudgetIncrease(NamedTuple):
     amount: str
 
@@ -98,7 +116,7 @@ class CallSubject(NamedTuple):
         return f"call {self.call}"
 
 
-Subject = GraphChange | BudgetIncrease | Steering | CallSubject
+Subject = GraphChange | AnswerSubject | BudgetIncrease | Steering | CallSubject
 
 
 def kind_of(changeset: Changeset) -> str:

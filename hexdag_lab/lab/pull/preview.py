@@ -6,6 +6,7 @@ from collections.abc import Hashable
 from contextlib import suppress
 from pathlib import Path
 
+from hexdag_lab.core.dag.answer import Answer
 from hexdag_lab.core.dag.cells import Prompts
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.code.display.text_diff import FunctionText, TextDiff
@@ -66,6 +67,8 @@ def diff_in_file(state: RunState, old: Dag, new: Dag, labels: tuple[str, str]) -
     follower = _follower(state)
     if not (state.defined_in or follower) or not form_of(new).defines_nodes:
         return None
+    if _answers_in(old) != _answers_in(new):  # the file has only their questions
+        return None
     nodes = max(len(old), len(new))
     if nodes > MAX_NODES or nodes * state.version > MOST_WORK:
         return None
@@ -86,6 +89,10 @@ def file_stamp(state: RunState) -> Hashable:
     except OSError:
         saved = 0
     return saved, follower and len(follower.executed)
+
+
+def _answers_in(dag: Dag) -> dict[str, Answer]:
+    return {name: entry.spec.answer for name, entry in dag.entries.items() if entry.spec.answer is not None}
 
 
 def _is_for_file(state: RunState, proposal: Proposal) -> bool:

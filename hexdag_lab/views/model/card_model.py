@@ -26,6 +26,7 @@ from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.regions import changed_regions, files_of, regions_in
 from hexdag_lab.core.dag.shown_tasks import shown_params
 from hexdag_lab.core.machine.budget.limits import counts_dollars
+from hexdag_lab.core.machine.explain.answers import describe_effect
 from hexdag_lab.core.machine.explain.case_report import changes_queue
 from hexdag_lab.core.machine.explain.checklist import advice_lines, adviser_name, describe_choice
 from hexdag_lab.core.machine.explain.needed import needed_for
@@ -71,6 +72,7 @@ def card(state: RunState, proposal: Proposal, now: float, viewer: str = "") -> C
     estimated = effect is not None and (proposal.evidence is None or effect.cost > 0)  # a study has done the work
     estimated &= proposal.fix is None  # its run computes nothing
     estimated &= state.queue is None  # a queue has no end, and its test has the prices
+    estimated &= not proposal.is_answer  # its result is there already
     note = reviewed.objective  # the same as in the outline, but computed only once
     advice = [f"{wording.clean(str(line), LONGEST_REASON)} (advice)" for line in advice_lines(proposal)]
     return {
@@ -81,10 +83,12 @@ def card(state: RunState, proposal: Proposal, now: float, viewer: str = "") -> C
         "state": proposal.state.value,
         "alerts": outline.alerts,
         "can_revert": proposal.version == state.version and worse_now(state) is not None and not state.finished,
-        "reason": wording.clean(outline.reason, LONGEST_REASON),
+        "reason": "" if proposal.is_answer else wording.clean(outline.reason, LONGEST_REASON),  # words are not cut
         "deadline": deadline,
         "settles": settles,
-        "changes": changes(proposal.changeset, state.dag, compare=bool(state.discussion.turns)),
+        "changes": ()
+        if proposal.is_answer
+        else changes(proposal.changeset, state.dag, compare=bool(state.discussion.turns)),
         "objective": {"text": note.text, "warns": note.warns} if note else None,
         "effect": "; ".join(filter(None, [_effect(state, proposal), refused_calls(state, proposal)])),
         "estimate": _estimate(state, proposal) if estimated else "",
@@ -113,7 +117,7 @@ def _checks(state: RunState, proposal: Proposal) -> list[CheckData]:
     return [
         {"ok": check.ok, "text": passed.get(check.rule, check.message) if check.ok else str(check)[4:]}
         for check in proposal.checks
-        if not check.ok or state.queue is None  # beside a test, their ticks would look like its result
+        if not check.ok or (state.queue is None and not proposal.is_answer)  # ticks would seem to be about its result
     ]
 
 
@@ -205,6 +209,8 @@ def _effect(state: RunState, proposal: Proposal) -> str:
     """One line on what applying the proposal does to the run."""
     if changes_queue(state, proposal):
         return f"applies to {NEW_CASES}"
+    if proposal.is_answer:
+        return describe_effect(proposal)
     if proposal.new_rules is not None:
         return "applies at once, and the code stays as it is"
     effect = proposal.effect
@@ -375,7 +381,7 @@ def whole(state: RunState, proposal: Proposal, viewer: str = "", *, mark: str = 
     earlier = earlier_remarks(state, proposal, viewer)
     texts = [(one.by, one.text, 0) for one in earlier[:-MOST_REMARKS]]
     texts += [(one.by, one.text, LONGEST_REASON) for one in earlier[-MOST_REMARKS:]]
-    texts += [(proposal.proposer, proposal.reason, LONGEST_REASON)]
+    texts += [] if proposal.is_answer else [(proposal.proposer, proposal.reason, LONGEST_REASON)]
     texts += [
         (ballot.voter, ballot.reason, LONGEST_VOTE) for ballot in proposal.seen_by(viewer, state.policy_for(proposal))
     ]

@@ -23,6 +23,8 @@ MAX_VALUE_LENGTH = 70  #: characters of each, with its node's name and the old v
 
 def summary(state: RunState, proposal: Proposal) -> str:
     """Return "8 steps · no new code · about $0.18"; empty for a proposal that has no steps."""
+    if proposal.is_answer:
+        return "an answer with code"
     diff = review(state, proposal).diff
     if not diff.steps:
         return ""

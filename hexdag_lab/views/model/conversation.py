@@ -14,6 +14,7 @@ from hexdag_lab.runtime.publish.conversations.conversation import (
     argument_texts,
     changed_texts,
     in_reading_order,
+    tried_code,
 )
 from hexdag_lab.runtime.publish.conversations.reader import ConversationReader
 from hexdag_lab.runtime.publish.run_view import Read
@@ -97,6 +98,8 @@ class ConversationPage:
         }
         if changes := changed_texts(turn):
             data["changes"] = [(name, within(proposed), within(ran)) for name, proposed, ran in changes]
+        if code := tried_code(turn):
+            data["code"] = within(code)
         if turn.injected:
             data["injected"] = field_data(turn.injected)
         for image in turn.images:

@@ -70,6 +70,7 @@ class TurnData(TypedDict):
     waited: float
     cost: float | None
     changes: NotRequired[list[tuple[str, str, str]]]
+    code: NotRequired[str]  # of a try in the sandbox, in place of the arguments
     injected: NotRequired[list[FieldData]]
     done_at: NotRequired[float]
     rewind: NotRequired[Literal["afresh", "edit"]]

@@ -34,6 +34,7 @@ from hexdag_lab.core.studies.terms import StudyTerms
 from hexdag_lab.core.votes.agent import Role
 
 from . import card_model, tally, tool_calls, wording
+from .answers import answer_data
 from .change_summary import is_drawn_whole, summary, with_values
 from .due_votes import awaited, is_due
 from .evidence import evidence_data, fix_data, terms_data
@@ -126,6 +127,11 @@ def decision(
         "is_of_queue": state.queue is not None and proposal.call is None,
         "test": outline.test,
     }
+    if outline.answer is not None:  # nothing is lost or run again, and the proposal's effect would say so
+        data["answer"] = answer_data(outline.answer)
+        data["action"] = wording.clean(shown["effect"], 300)
+        data["facts"], data["lost"], data["runs"] = [], None, []
+        data["editable"] = data["routine"] = False
     if proposal.call is not None:
         data["calls"] = tool_calls.calls_data(state, [proposal], viewer)
     return dict(data)

@@ -2,7 +2,7 @@
 
 # No `from __future__ import annotations`: TypedDict does not see `NotRequired` in a string.
 from collections.abc import Sequence
-from typing import Literal, NotRequired
+from typing import Any, Literal, NotRequired
 
 from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
 
@@ -326,6 +326,16 @@ class VoteData(TypedDict):
     note: str
 
 
+class AnswerData(TypedDict):
+    """The answer of an agent that computes. `stale` is the mark of words that no longer fit, or empty."""
+
+    question: str
+    words: str
+    code: str
+    stale: str
+    remarks: Sequence[str]
+
+
 class TriedData(TypedDict):
     """How a proposal's trial differs from the run."""
 
@@ -449,6 +459,8 @@ class CardData(Card):
     test: NotRequired[CaseReport | None]
     offers: NotRequired[list[OfferData]]
     trial: NotRequired[TriedData | None]
+    answer: NotRequired[AnswerData]
+    answer_result: NotRequired[dict[str, Any]]  # a preview, as the panel of a node has it
     fix: NotRequired[FixData | None]
     calls: NotRequired[ToolCallsData]  # if it is for calls of a tool, all that is drawn
     live: NotRequired[bool]

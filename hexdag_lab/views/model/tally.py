@@ -13,6 +13,7 @@ from hexdag_lab.core.machine.explain.vote_words import (
     weight_text,
     weighted_vote,
 )
+from hexdag_lab.core.machine.proposals.answer_reviews import answer_in
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.studies.opening import study_terms_in
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
@@ -145,6 +146,8 @@ ONLY_ADDS, ONLY_COSTS = Risk(LOW, "only adds nodes"), Risk(MIDDLE, "costs money"
 
 def risk(state: RunState, proposal: Proposal) -> Risk:
     """The most serious thing that a proposal does. It is low only if it adds nodes with code that the run has."""
+    if proposal.is_answer:
+        return _risk_of_answer(proposal)
     effect, change, electorate = proposal.effect, proposal.changeset, proposal.electorate
     reviewed, terms = review(state, proposal), study_terms_in(state, proposal)
     added = set(change.added)
@@ -182,6 +185,12 @@ def risk(state: RunState, proposal: Proposal) -> Risk:
         Risk(tier, why) for tier, facts in ((HIGH, high), (MIDDLE, middle)) for why, holds in facts.items() if holds
     )
     return next(found, ONLY_COSTS if effect and effect.cost else ONLY_ADDS)
+
+
+def _risk_of_answer(proposal: Proposal) -> Risk:
+    if answer_in(proposal).sandbox is None:
+        return Risk(HIGH, "runs an agent's code without a sandbox")
+    return Risk(MIDDLE, "runs an agent's code in a sandbox")
 
 
 def _discards(state: RunState, proposal: Proposal) -> bool:

@@ -13,6 +13,7 @@ from hexdag_lab.core.machine.explain.case_report import CaseReport, report_lines
 from hexdag_lab.core.machine.explain.outline import CardOutline, case_label
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.runtime.publish.answer_results import proposed_result
 from hexdag_lab.runtime.publish.case_so_far import case_so_far
 from hexdag_lab.runtime.publish.run_view import Read, RunView
 from hexdag_lab.views.model import card_model, tool_calls
@@ -52,6 +53,9 @@ def card_pictures(state: RunState, proposal: Proposal, *, css_class: str, read: 
     else:
         notes = [safe_line(outline.handover)]
     notes += [f"“{card['reason']}”"] if card["reason"] else []
+    if (answer := outline.answer) is not None:
+        result = proposed_result(state, proposal, read).text
+        notes += [answer.question, answer.words, result and f"Result: {result}", *answer.remarks]
     notes += [card["objective"]["text"]] if card["objective"] else []
     notes += card["standing"]
     notes += [safe_line(proposal.why)] if proposal.terminal and proposal.why else []

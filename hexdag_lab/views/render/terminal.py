@@ -29,6 +29,7 @@ from hexdag_lab.core.base.wording import dots_more, duration
 from hexdag_lab.core.evidence.finding import Reader
 from hexdag_lab.core.evidence.text import verdict_line
 from hexdag_lab.core.machine.explain.alert import Alert
+from hexdag_lab.core.machine.explain.answers import proposed_answer
 from hexdag_lab.core.machine.explain.cancelling import is_owners_cancel
 from hexdag_lab.core.machine.explain.case_report import report_lines
 from hexdag_lab.core.machine.explain.dry_runs import dry_run_note, status_text
@@ -40,6 +41,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.core.runs.sandbox import UNCONFINED
+from hexdag_lab.runtime.publish.answer_results import proposed_result
 from hexdag_lab.runtime.publish.receipts import VersionScore
 from hexdag_lab.runtime.publish.run_view import Read
 from hexdag_lab.views.model import card_model, models, outcomes, wording
@@ -51,6 +53,7 @@ from hexdag_lab.views.model.review_data import CheckData
 from hexdag_lab.views.model.shown_diff import review
 from hexdag_lab.views.model.tool_calls import grouped, heading_of
 
+from .terminal_answers import answer_parts
 from .terminal_calls import calls_card
 from .terminal_rows import marked_text
 
@@ -303,11 +306,14 @@ def card(
     shown = card_model.card(state, proposal, now, viewer)
     reviewed = review(state, proposal)
     reason, source, objective = shown["reason"], reviewed.diff.with_steps, shown["objective"]
-    lines = alert_lines(shown["alerts"]) + study_lines(state, proposal, with_texts=True)
-    lines += [Text(proposal.title, "bold")] if proposal.title else []
+    lines: list[RenderableType] = [*alert_lines(shown["alerts"]), *study_lines(state, proposal, with_texts=True)]
+    if (answer := proposed_answer(state, proposal)) is not None:
+        lines += answer_parts(state.run, answer, proposed_result(state, proposal, read))
+    elif proposal.title:
+        lines.append(Text(proposal.title, "bold"))
     lines += [Text(line, "dim") for line in shown["thread"]]
     lines += [Text(f'"{reason}"  — {wording.clean(proposal.byline, 80)}', "italic")] if reason else []
-    if diff_is or not reviewed.diff.steps:
+    if answer is None and (diff_is or not reviewed.diff.steps):
         for line in card_model.changes(proposal.changeset, state.dag, card_model.MOST_CHANGES - bool(diff_is)):
             lines.append(Text("  " + line, SIGNS.get(line[:1], "dim"), overflow="ellipsis", no_wrap=True))
     if source and diff_is:
@@ -325,9 +331,10 @@ def card(
     has_work = proposal.opens is None and proposal.fix is None
     if has_work:
         table.add_row("effect", Text(shown["effect"]))
-    if has_work and state.queue is None and (shown["estimate"] or proposal.evidence is None):
+    if answer is None and has_work and state.queue is None and (shown["estimate"] or proposal.evidence is None):
         table.add_row("estimate", Text(shown["estimate"]))
-    if proposal.fix is None and (shown["checks"] or state.queue is None):  # these are about the graph, which is ours
+    has_checks = shown["checks"] or (state.queue is None and answer is None)
+    if proposal.fix is None and has_checks:  # these are about the graph, which is ours
         if shown["outlook"] and width >= NARROW:
             table.add_row("outlook", Text(shown["outlook"]))
         table.add_row("checks", _checks(shown["checks"]))

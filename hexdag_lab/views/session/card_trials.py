@@ -13,14 +13,18 @@ from hexdag_lab.core.machine.queues.case_offer import DEFAULT_CASES, CasesOffer,
 from hexdag_lab.core.machine.queues.table import queue_of
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.trials.trials import refusal_to_try
-from hexdag_lab.runtime.publish.run_view import RunView
+from hexdag_lab.runtime.publish.answer_results import proposed_result
+from hexdag_lab.runtime.publish.run_view import RunView, reader_of
 from hexdag_lab.runtime.publish.trial_actions import ended_trial, trial_action_changes, trial_change_lines
 from hexdag_lab.views.model.changed_actions import changed_actions
 from hexdag_lab.views.model.changed_items import ChangedItemLists
+from hexdag_lab.views.model.node_panel import shown_as_data
 from hexdag_lab.views.model.review_data import OfferData, TriedData
 
 MORE_CASES = 60
 MANY_CASES = 1000  #: done cases, above which a new one does not refresh the offer, since a draw reads all keys
+
+_Made = dict[str, tuple[object, dict[str, Any]]]  # fields of cards by proposal, with what each was made of
 
 
 class CardTrials:
@@ -28,7 +32,7 @@ class CardTrials:
 
     def __init__(self, viewer: str) -> None:
         self._viewer = viewer
-        self._made: dict[str, tuple[object, dict[str, Any]]] = {}  # by proposal, with what each was made of
+        self._made: _Made = {}
         self._lines: tuple[object, list[str]] = None, []
 
     def lines_of(self, view: RunView, id_: str) -> list[str]:
@@ -43,6 +47,9 @@ class CardTrials:
         known = self._made
         self._made = {}
         for card in cards:
+            if "answer" in card and card["state"] == "OPEN":
+                card.update(self._result_of_answer(view_of(card["run"]), card["id"], known))
+                continue
             if card["state"] != "OPEN" or not (card["tried"] or card["is_of_queue"]):
                 continue
             id_ = card["id"]
@@ -52,6 +59,14 @@ class CardTrials:
                 known[id_] = basis, {"trial": _compare(view, id_), "offers": offers_for(view.state, id_, self._viewer)}
             self._made[id_] = known[id_]
             card.update(known[id_][1])
+
+    def _result_of_answer(self, view: RunView, id_: str, known: _Made) -> dict[str, Any]:
+        trial = view.state.trials.get(id_)
+        if id_ not in known or known[id_][0] != trial:
+            result = proposed_result(view.state, view.state.proposals[id_], reader_of(view))
+            known[id_] = trial, {"answer_result": shown_as_data(result)}
+        self._made[id_] = known[id_]
+        return known[id_][1]
 
 
 def _basis(state: RunState, id_: str) -> object:

@@ -14,6 +14,7 @@ from hexdag_lab.core.dag.code.secrets import masked_code
 from hexdag_lab.core.dag.dag import Dag, Entry
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.machine.answers import computes, question_digest, why_words_are_stale
+from hexdag_lab.core.machine.proposals.answer_reviews import approved_answer, review_of
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.runs.inputs import names_no_input, taken_by_parameter
@@ -21,10 +22,10 @@ from hexdag_lab.core.runs.run import NodeState
 
 from .alert import Alert
 
-NEW_WORDS = "Explain the present result"  #: the note that asks for new words
+MAX_NAMED = 4  #: nodes in a sentence
 HIDDEN_WORDS = "Its words and its result are not shown, because of preview=False."
 NOT_COMPUTED = "Not computed: the agent has answered in words alone."
-NOT_REVIEWED = "Not reviewed: nobody has said yes or no to this answer."
+NOT_REVIEWED = "Not reviewed: it has passed without anybody's yes."
 
 
 class ShownAnswer(NamedTuple):
@@ -77,15 +78,19 @@ def _shown(dag: Dag, spec: NodeSpec, answer: Answer) -> ShownAnswer:
 
 
 def _is_unreviewed(state: RunState, name: str) -> bool:
-    return False
+    proposal = approved_answer(state, name)
+    return proposal is not None and review_of(state, proposal).is_unreviewed
 
 
 def _doubts(answer: Answer) -> list[str]:
     doubts = []
     if answer.sandbox is None:
         doubts.append("Its code runs without a sandbox, because its agent has sandbox=False.")
+    if answer.reads_no_input:
+        doubts.append("Its function reads none of its inputs, so new data will not change its result.")
     if answer.other_tools:
-        doubts.append(safe_line(f"Its agent has also used {listed(answer.other_tools)}, which new data will not call again."))
+        tools = safe_line(listed(answer.other_tools))
+        doubts.append(f"Its agent has also used {tools}, which new data will not call again.")
     return doubts
 
 
@@ -95,6 +100,13 @@ def answer_alert(state: RunState, proposal: Proposal) -> Alert | None:
     if not doubts:
         return None
     return Alert(kind="answer", tone="warn", headline=doubts[0], details=doubts[1:])
+
+
+def describe_effect(proposal: Proposal) -> str:
+    """Say what a yes to an answer does. Its effect lists the node as restarted, but no model is asked again."""
+    below = [name for name in proposal.effect.rerun if name != proposal.node] if proposal.effect else []
+    text = f"{proposal.node} gets this code, which runs on new data without a model"
+    return f"{text}; {listed(below, most=MAX_NAMED)} will run again" if below else text
 
 
 def describe_stale(answer: ShownAnswer) -> str:

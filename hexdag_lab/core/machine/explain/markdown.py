@@ -83,8 +83,7 @@ def pull_request(
         if scores := as_text(proposal.fix.score_line):
             above.append(f"**{scores}**")
         above.append(NO_VERDICT)
-    if outline.reason:
-        above.append(f"> {as_text(outline.reason)}")
+    above += _reason(outline)
     above.append(_list(map(with_code, _checks(outline, unseen))))
     if evidence is not None and (routine := [finding for finding in evidence.findings if finding.is_routine]):
         heading = f"{checklist.PASSED} {count_passed(len(routine))}"
@@ -152,6 +151,11 @@ def changed_words(diff: Sequence[str]) -> str:
 def _with_tag(stretch: LineSegment, tag: str) -> str:
     text = escape(_MARKUP.sub(r"\\\g<0>", safe_line(stretch.text)), quote=False)
     return f"<{tag}>{text}</{tag}>" if stretch.is_changed and text else text
+
+
+def _reason(outline: CardOutline) -> list[str]:
+    question = [] if outline.answer is None else [f"**Question:** {as_text(outline.answer.question)}"]
+    return [*question, f"> {as_text(outline.reason)}"] if outline.reason else question
 
 
 def _heading(state: RunState, proposal: Proposal) -> list[str]:

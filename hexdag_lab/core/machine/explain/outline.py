@@ -21,6 +21,7 @@ from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.studies.terms import StudyTerms
 
 from .alert import Alert
+from .answers import ShownAnswer, answer_alert, proposed_answer
 from .approvals import approval_alert
 from .cancelling import cancel_alert
 from .case_report import CaseReport, case_report
@@ -40,6 +41,7 @@ ALERTS: tuple[Callable[[RunState, Proposal], Alert | None], ...] = (
     cancel_alert,
     outcome_alert,
     approval_alert,
+    answer_alert,
     hidden_result_alert,
     unasked_action_alert,
     rules_alert,
@@ -90,6 +92,11 @@ class CardOutline:
         return alerts
 
     @cached_property
+    def answer(self) -> ShownAnswer | None:
+        """The question, words and code, if the proposal is the answer of an agent that computes."""
+        return proposed_answer(self.state, self.proposal)
+
+    @cached_property
     def test(self) -> CaseReport | None:
         """How a change of a queue has done on past cases."""
         return case_report(self.state, self.proposal)
@@ -117,6 +124,8 @@ class CardOutline:
     @cached_property
     def reason(self) -> str:
         """The proposer's own words. They are untrusted, so each medium quotes them in its own way."""
+        if self.answer is not None:
+            return self.answer.words
         return reason_of(self.state, self.proposal)
 
     @cached_property

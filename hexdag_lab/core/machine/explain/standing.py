@@ -189,7 +189,7 @@ def _dropped(state: RunState, proposal: Proposal) -> list[str]:
 def _tried(state: RunState, proposal: Proposal) -> list[str]:
     """The state of the nodes in its trial."""
     trial = state.trials.get(proposal.id)
-    if trial is None:
+    if trial is None or proposal.is_answer:  # an answer comes with its result, which is only stored as a trial
         return []
     if trial.is_outdated:
         return [f"tried by {clean(trial.by, 40)} before it changed, so those results are not used"]

@@ -90,11 +90,10 @@ def sentence(event: ev.AnyEvent, node: str | None = None, *, proposals: Mapping[
         return safe_line(f"{event.node} is {event.pace or 'no longer paced'}")
     if isinstance(event, ev.CallRefused):
         return safe_line(f"{event.node} lacks the money for a call that may cost {dollars(event.amount)}")
-    if isinstance(event, ev.BudgetRenewed):
-        return f"a new day has renewed the budget of {event.budget.describe(in_dollars=event.in_dollars)}"
-    if isinstance(event, ev.BudgetRaised):
-        in_dollars = event.proposal in proposals and proposals[event.proposal].in_dollars
-        return f"the budget is {event.budget.describe(in_dollars=in_dollars)} from now on"
+    if isinstance(event, ev.BudgetRenewed | ev.BudgetRaised):
+        return _about_budget(event, proposals)
+    if (text := _about_answer(event, proposals.get(event.proposal or ""))) is not None:
+        return safe_line(text)
     if isinstance(event, ev.VersionCommitted):
         event = replace(event, by=made_by(event.by, proposals.get(event.proposal)))
     if event.node is not None:
@@ -411,6 +410,25 @@ def _about_proposal(event: ev.AnyEvent) -> str:
             return ", ".join(what)
     verb = event.kind.removeprefix("Proposal").lower()
     return f"{event.proposal} {verb}" + (f": {event.why}" if isinstance(event, ev._Moved) and event.why else "")
+
+
+def _about_budget(event: ev.BudgetRenewed | ev.BudgetRaised, proposals: Mapping[str, Proposal]) -> str:
+    if isinstance(event, ev.BudgetRenewed):
+        return f"a new day has renewed the budget of {event.budget.describe(in_dollars=event.in_dollars)}"
+    in_dollars = event.proposal in proposals and proposals[event.proposal].in_dollars
+    return f"the budget is {event.budget.describe(in_dollars=in_dollars)} from now on"
+
+
+def _about_answer(event: ev.AnyEvent, proposal: Proposal | None) -> str | None:
+    """An answer's result is stored as a trial, and its yes as a restart, but neither happens. None for other events."""
+    if proposal is None or not proposal.is_answer:
+        return None
+    match event:
+        case ev.TrialStarted() | ev.NodeTried():
+            return ""
+        case ev.VersionCommitted():
+            return f"v{event.version}: {proposal.node} gets the code and words of {proposal.by}"
+    return None
 
 
 def _about_refit(event: ev.ProposalRenamed | ev.ProposalRevised) -> str:

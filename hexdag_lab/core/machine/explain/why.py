@@ -241,6 +241,8 @@ def _undecided(state: RunState, id_: str) -> str:
     unnamed = [name for name in tally.needs if name not in tally.text]  # mostly the text has them
     parts = [tally.text, f"needs {' or '.join(unnamed)}" if unnamed else ""]
     said = ", ".join(part for part in parts if part)
+    if proposal.is_answer:
+        return f"waits for the vote on its answer, {id_}" + (f" ({said})" if said else "")
     return f"waits for proposal {id_} ({MEANING[proposal.state]}{': ' if said else ''}{said})"
 
 

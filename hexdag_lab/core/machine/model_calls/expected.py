@@ -46,6 +46,9 @@ def expected_calls(state: RunState, proposal: Proposal) -> ExpectedCalls | None:
     for name in {*effect.start, *effect.restart, *effect.rerun}:
         own = state.nodes.get(name)
         spec = proposal.changeset.new_specs.get(name) or state.dag.nodes.get(name)
+        asks_again = name in proposal.changeset.nodes or name in proposal.changeset.notes
+        if spec is not None and spec.answer is not None and (proposal.is_answer or not asks_again):
+            continue  # its code runs without a model
         if own is not None and _has_run(own):
             samples = [own]
             has_answers |= own.calls.calls > 0 and not (spec and spec.effects)

@@ -154,6 +154,13 @@ def argument_texts(turn: ConversationTurn) -> list[tuple[str, str]]:
     return [(visible(name), visible(json.dumps(value, ensure_ascii=False))) for name, value in arguments]
 
 
+def tried_code(turn: ConversationTurn) -> str:
+    """Return the code of a call of the tool `python`, which is read as code; empty for any other turn."""
+    arguments = turn.arguments or {}
+    is_try = turn.role == "tool" and turn.name == "python" and list(arguments) == ["code"]
+    return arguments["code"] if is_try and isinstance(arguments["code"], str) else ""
+
+
 def changed_texts(turn: ConversationTurn) -> list[tuple[str, str, str]]:
     """Return the name, the proposed value and the real one of each argument that differs."""
     ran = dict(argument_texts(turn))
@@ -187,7 +194,10 @@ def _paragraphs(turn: ConversationTurn, room: int, *, full: bool) -> Iterator[tu
         return
     if turn.thinking:
         yield folded(f"thinks: {turn.thinking}"), 1
-    if turn.role in ("tool", "action"):
+    if code := tried_code(turn):
+        yield "python:", 1
+        yield "\n".join(f"  {line}" for line in code.splitlines()), MAX_LINES
+    elif turn.role in ("tool", "action"):
         listed = "…" if turn.arguments is None else ", ".join(map("=".join, argument_texts(turn)))
         yield f"{turn.name}({listed})", MAX_LINES
     for name, proposed, _ in changed_texts(turn):
@@ -197,6 +207,8 @@ def _paragraphs(turn: ConversationTurn, room: int, *, full: bool) -> Iterator[tu
     yield turn.text, MAX_LINES
     if turn.hands_to:
         yield f"hands over to {turn.hands_to}", 1
+    if code and turn.told:  # the step's own result is the lab's record of it
+        turn = replace(turn, result=turn.told, told="")
     if turn.result is not None:
         yield f"-> {turn.result}", MAX_RESULT_LINES
     if turn.error:

@@ -160,6 +160,8 @@ function Content({ id, turn, host }: Props) {
   const isWhole = host.whole.includes(id);
   const isRepeated = turn.role === "user" && host.shownAbove.some((text) => turn.text.includes(text));
   const most = isRepeated ? MAX_UNFOLDED.repeated : MAX_UNFOLDED.message;
+  // The result of a try is the lab's own record of it. The model was told its prints and its value.
+  const output = turn.code && turn.told;
   const doneAt = turn.done_at && new Date(turn.done_at * 1000);
   return (
     <>
@@ -189,11 +191,11 @@ function Content({ id, turn, host }: Props) {
       ))}
       {turn.result !== null && (
         <div class="verbatim returned">
-          <Long text={turn.result || '""'} most={MAX_UNFOLDED.result} isWhole={isWhole} />
+          <Long text={output || turn.result || '""'} most={MAX_UNFOLDED[output ? "message" : "result"]} isWhole={isWhole} />
         </div>
       )}
       {turn.error && <div class="verbatim bad">✕ {turn.error}</div>}
-      {turn.told && (
+      {turn.told && !output && (
         <Fold label="what the model was told">
           <div class="verbatim">{turn.told}</div>
         </Fold>
@@ -216,6 +218,13 @@ const asMessage = (text: string) =>
   /^\s*(\{|\[\s*[{"])/.test(text) ? <div class="verbatim">{text}</div> : <Markdown text={text} />;
 
 function Signature({ turn, isWhole = false }: { turn: TurnData; isWhole?: boolean }) {
+  if (turn.code) {
+    return (
+      <pre class="tried-code">
+        <Long text={turn.code} most={MAX_UNFOLDED.message} isWhole={isWhole} />
+      </pre>
+    );
+  }
   const listed = turn.arguments?.map(([name, text], k) => [
     `${k ? ", " : ""}${name}=`,
     <Long text={text} most={MAX_UNFOLDED.argument} isWhole={isWhole} />,

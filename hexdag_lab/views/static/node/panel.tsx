@@ -3,6 +3,7 @@
 import { Conversation } from "../conversation/conversation.tsx";
 import { type ItemParts, Items } from "../items/items.tsx";
 import type { Acts, Go } from "../pages/actions.d.ts";
+import { Words } from "../review/answer.tsx";
 import { Link } from "../review/controls.tsx";
 import { Pairs } from "../table/table.tsx";
 import { duration, now } from "../workbench/format.js";
@@ -23,7 +24,7 @@ const TABS = { Result, Calls: CallsOfNode, Log, Code, Inputs, Story };
 
 export function NodePanel({ node, more, parts, tab, go, acts }: Props) {
   useClock(node.began !== null);
-  const hidden = [!parts.calls?.node && "Calls", node.task && "Code"];
+  const hidden = [!parts.calls?.node && "Calls", node.task && !node.answer?.code && "Code"];
   const shown = Object.keys(TABS).filter((name) => !hidden.includes(name));
   const names = shown.map((name) => [name, name === "Log" ? `Log ${node.log.length || ""}` : name]);
   const open = shown.includes(tab) ? tab : "Result";
@@ -56,7 +57,7 @@ function about({ node, task, began, seconds, worker, attempt, version, map }: No
   return [taker, each, where, attempt > 1 && `attempt ${attempt}`, code].filter(Boolean).join(" · ");
 }
 
-function Result({ node: { node, state, result, peers, failure, map, task }, more, parts, go, acts }: TabProps) {
+function Result({ node: { node, state, result, peers, failure, map, task, answer }, more, parts, go, acts }: TabProps) {
   const isEmpty = result.kind === "none" && !result.text && Object.keys(result.metrics ?? {}).length === 0;
   const preview = (
     <Preview shown={result} peers={peers}>
@@ -81,6 +82,7 @@ function Result({ node: { node, state, result, peers, failure, map, task }, more
     <>
       {task && <blockquote class="task-text">{task.text}</blockquote>}
       {failure && <Failure {...failure} />}
+      {answer && <Words of={answer} />}
       {preview}
       {isEmpty && !failure && (
         <Empty>{state === "SUCCEEDED" ? "Nothing of this result is shown." : "There is no result yet."}</Empty>
@@ -109,6 +111,7 @@ function Log({ node }: TabProps) {
 }
 
 function Code({ node, more }: TabProps) {
+  if (node.answer?.code) return <Text text={node.answer.code} />;
   return (
     <>
       <p class="dim">

@@ -7,6 +7,7 @@ import type { CardData } from "../messages.d.ts";
 import type { Acts } from "../pages/actions.d.ts";
 import { ago, countdown } from "../workbench/format.js";
 import { Alerts } from "./alerts.tsx";
+import { ProposedAnswer } from "./answer.tsx";
 import { useButtonsInSight } from "./buttons_in_sight.ts";
 import { Tested } from "./case_test.tsx";
 import { Barred, Link } from "./controls.tsx";
@@ -75,6 +76,7 @@ function Whole({ card, acts, deciding, open }: FormProps) {
       {!card.live && <Action card={card} />}
       <Alerts card={card} />
       <div class="under">
+        <ProposedAnswer card={card} />
         <Tested card={card} acts={acts} />
         <OfStudy card={card} />
         <Notes texts={card.thread} tone="dim" />
@@ -124,6 +126,7 @@ function Compact({ card, acts, deciding, open }: FormProps) {
         </div>
         {!card.test && <Facts card={card} />}
         <div class="body">
+          <ProposedAnswer card={card} />
           <Tested card={card} acts={acts} />
           {card.ballots.length > 0 && (
             <div class="votes">
@@ -132,7 +135,7 @@ function Compact({ card, acts, deciding, open }: FormProps) {
               ))}
             </div>
           )}
-          {card.picture && <ChangeGraph picture={card.picture} />}
+          {card.picture && !card.answer && <ChangeGraph picture={card.picture} />}
           <VoteBar card={card} />
           {card.vote?.note && <p class="dim">{card.vote.note}</p>}
           <Notes texts={card.thread} tone="dim" />
@@ -207,6 +210,7 @@ function Decided({ card, acts, deciding, open }: FormProps) {
         {open && opened && [" · ", <Link act={open}>Review</Link>]}
       </p>
       <Alerts card={card} acts={acts} />
+      {opened && <ProposedAnswer card={card} />}
       {opened && <Tested card={card} acts={acts} />}
       <OfStudy card={card} />
       <Notes texts={card.thread} tone="dim" />

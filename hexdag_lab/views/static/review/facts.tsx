@@ -60,7 +60,7 @@ export function Lost({ card: { lost, live } }: Props) {
 
 /** What an approval costs and loses. A study's opening changes nothing of the run, and a file's run is the lab's own. */
 export const Facts = ({ card }: Props) =>
-  card.terms || card.file ? null : (
+  card.terms || card.file || card.answer ? null : (
     <div class="effects">
       {card.handover && <p>{card.handover}</p>}
       <dl class="consequences">

@@ -6,6 +6,7 @@ import { ChangeGraph } from "../graph/graph.tsx";
 import type { Acts, Go } from "../pages/actions.d.ts";
 import { ago, countdown } from "../workbench/format.js";
 import { Alerts } from "./alerts.tsx";
+import { ProposedAnswer } from "./answer.tsx";
 import { Tested } from "./case_test.tsx";
 import { Choices } from "./choices.tsx";
 import { Badge, Doubts, Figure, Link, Said } from "./controls.tsx";
@@ -87,6 +88,7 @@ function Proposal({ card, data, acts, to }: ProposalProps) {
         <div class="panels">
           <Alerts card={card} acts={acts} />
           {!card.evidence && graph}
+          <ProposedAnswer card={card} />
           <Scores card={card} />
           {data.choices && <Choices of={data.choices} proposal={card.id} acts={actAndFollow} />}
           <Advice card={card} />

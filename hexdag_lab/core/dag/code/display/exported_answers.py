@@ -17,6 +17,7 @@ from hashlib import sha256
 from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.dag.code.identity.function_code import Code, Param, defaults_in
+from hexdag_lab.core.dag.code.proposed_text.answer_function import python_name, python_names
 from hexdag_lab.core.dag.code.secrets import masked_code
 from hexdag_lab.core.dag.code.source.capture import SECRET
 from hexdag_lab.core.dag.code.source.definitions import Definition, NodeSource, needed
@@ -33,13 +34,14 @@ from hexdag_lab.core.dag.code.syntax import (
 )
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.structure.entry import Entry
-from hexdag_lab.core.dag.tasks import is_task, task_of
+from hexdag_lab.core.dag.tasks import ESCAPED_INPUTS, is_task, task_of
 from hexdag_lab.core.dag.wiring import MANY, Wire
 
 IsTaken = Callable[[str, str], bool]
 """Takes a name and the statement that binds it. Returns whether the name means something else in the target."""
 
 _INDENT = "    "
+_UNESCAPED = {param: name for name, param in ESCAPED_INPUTS.items()}
 
 
 def question_of(spec: NodeSpec) -> str:
@@ -68,23 +70,26 @@ def as_function(
     spec = entry.spec
     assert spec.answer is not None
     code = masked_code(spec.answer.source).rstrip() + "\n"
-    parameters = _parameters(code, spec.name)
+    name = python_name(spec.name)
+    parameters = _parameters(code, name)
     upstreams = {wire.up if wire.param == MANY else wire.param: wire.up for wire in entry.wires if wire.param}
-    sources = {param: source for param, source in {**run_inputs, **upstreams}.items() if param in parameters}
+    all_sources = {_UNESCAPED.get(param, param): source for param, source in {**run_inputs, **upstreams}.items()}
+    variables = python_names(all_sources)
+    sources = {variables[param]: source for param, source in all_sources.items() if variables[param] in parameters}
     values = _values(spec, [param for param in parameters if param not in sources])
     filled = [param for param in parameters if param in sources or param in values]
 
     result_type, owners = _owners_definitions(spec)
     would_be_filled = any(param in graph_names for param in parameters if param not in filled)
-    if (result_type or would_be_filled or not _can_stand_alone(code, spec.name, is_taken)) and (
-        enclosed := _enclosed(code, spec.name, filled, result_type)
+    if (result_type or would_be_filled or not _can_stand_alone(code, name, is_taken)) and (
+        enclosed := _enclosed(code, name, filled, result_type)
     ):
         code, parameters = enclosed, filled
 
     module = spec.source.module if owners and spec.source else module
     lacks = "" if masked_code(spec.answer.source) == spec.answer.source else SECRET
     uses = tuple(part.place for part in owners)
-    function = Definition(module, spec.name, "proposed", _with_heading(code, spec), uses, lacks)
+    function = Definition(module, name, "proposed", _with_heading(code, spec), uses, lacks)
     options = spec.source.options if spec.source else ()
     params_of_code = tuple(Param(param, required=param in filled) for param in parameters)
 
@@ -95,16 +100,16 @@ def as_function(
     inputs = {
         param: source
         for param, source in sources.items()
-        if source not in (param, f"{spec.name}.{param}") or (has_unread_upstream and source == run_inputs.get(param))
+        if source not in (param, f"{spec.name}.{param}") or (has_unread_upstream and source in run_inputs.values())
     }
-    plain = spec.but(params=values, inputs={}, code=_code(spec, function, params_of_code), agent=None, answer=None)
+    plain = spec.but(params=values, inputs={}, code=_code(function, params_of_code), agent=None, answer=None)
     plain = replace(plain, inputs=inputs, version=None if is_task(spec) else spec.version)
-    source = NodeSource(module, spec.name, (*owners, function), options, uses)
+    source = NodeSource(module, name, (*owners, function), options, uses)
     return Entry(replace(plain, source=source), wires)
 
 
-def _code(spec: NodeSpec, function: Definition, params: tuple[Param, ...]) -> Code:
-    return Code(spec.name, function.module, sha256(function.text.encode(errors="replace")).digest(), params)
+def _code(function: Definition, params: tuple[Param, ...]) -> Code:
+    return Code(function.name, function.module, sha256(function.text.encode(errors="replace")).digest(), params)
 
 
 def _function_in(code: str, name: str) -> Function | None:
@@ -185,6 +190,6 @@ def _with_heading(code: str, spec: NodeSpec) -> str:
     heading = [f"# > {safe_line(line)}".rstrip() for line in question_of(spec).strip().splitlines()]
     edit = ", and edited since" if spec.answer.is_edited else ""
     heading.append(f"# Written by the agent {safe_line(spec.agent or '')}{edit}.")
-    function, lines = _function_in(code, spec.name), lines_of(code)
+    function, lines = _function_in(code, python_name(spec.name)), lines_of(code)
     start = 0 if function is None else first_line(function) - 1
     return "".join([*lines[:start], *(f"{line}\n" for line in heading), *lines[start:]]).rstrip()

@@ -1,0 +1,19 @@
+"""The answer of an agent that computes, as text for an assistant. What a model has written stands in frames."""
+
+from __future__ import annotations
+
+from hexdag_lab.agents.prompt_context import framed_lines
+from hexdag_lab.core.dag.answer import NEW_WORDS
+from hexdag_lab.core.machine.explain.answers import ShownAnswer, describe_stale
+
+WORDS_NEED_ROWS = "not shown, because they quote the data; that needs rows=True"
+
+
+def words_text(answer: ShownAnswer, tokens: int, *, rows: bool) -> str:
+    """Return its words with the lab's remarks. `rows` is whether the assistant may see the data in results."""
+    lines = []
+    if answer.words:
+        lines.append(framed_lines(answer.words, f"words of {answer.node}", tokens) if rows else WORDS_NEED_ROWS)
+    if answer.stale:
+        lines.append(f"{describe_stale(answer)} A person can ask for new ones with the note {NEW_WORDS!r}.")
+    return "\n".join([*lines, *answer.remarks])

@@ -1,0 +1,187 @@
+"""`run.code()` and `run.pull` give an answer as an ordinary function, which needs no agent."""
+
+import runpy
+
+import pytest
+
+import hexdag_lab as hx
+
+from .kit import COMPUTES, TOTAL, add_analyst, python, sales_of
+
+pytestmark = [*COMPUTES, pytest.mark.slow]
+KEY = "sk-ant-api03-" + "a1B2c3D4" * 5
+TWICE = """from math import floor as whole
+K = 2
+
+def scaled(units):
+    return whole(units * K)
+
+def twice(sales):
+    return scaled(sales["units"].sum())
+"""
+THIRD = '''from math import ceil as whole
+K = 3
+UNIT = """in
+all"""
+
+def scaled(units):
+    return whole(units / K)
+
+def third(twice, sales, digits=0):
+    return [scaled(twice), len(sales), UNIT]
+'''
+TASKS = """import hexdag_lab as hx
+
+K = 100
+
+dag = hx.Dag.of(
+    hx.task("analyst", "Double the units.", name="twice"),
+    hx.task("analyst", "Take a third.", name="third").after("twice", "sales"),
+)
+"""
+ASKING_NODE = '''import hexdag_lab as hx
+from pydantic import BaseModel
+
+
+class Total(BaseModel):
+    units: int
+
+
+@hx.node(agent="analyst", params={"factor": 10})
+def total(sales, factor) -> Total:
+    """How many units?"""
+
+
+@hx.node
+def report(total):
+    return total.units + 1
+
+
+dag = hx.Dag.of(total, report)
+'''
+
+
+@pytest.fixture
+def lab():
+    with hx.Lab(pool="inline", store="memory://") as lab:
+        yield lab
+
+
+def results_without_agents(path):
+    with hx.Lab(pool="inline", store="memory://") as lab:
+        return dict(lab.start(runpy.run_path(str(path))["dag"], inputs={"sales": sales_of(2, 3)}).wait(60))
+
+
+def leave(run, how, path):
+    if how == "code":
+        path.write_text(run.code())
+    else:
+        run.pull(path)
+    return path.read_text()
+
+
+def start_file(lab, path, text):
+    path.write_text(text)
+    return lab.start(runpy.run_path(str(path))["dag"], inputs={"sales": sales_of(2, 3)})
+
+
+@pytest.mark.parametrize("how", ["code", "pull"])
+def test_two_answers_with_the_same_names_give_the_same_numbers(lab, serve, tmp_path, how):
+    add_analyst(lab, serve, python(TWICE), "Ten.", python(THIRD), "Four.")
+    path = tmp_path / "pipeline.py"
+    run = start_file(lab, path, TASKS)
+    expected = dict(run.wait(60))
+
+    text = leave(run, how, path)
+
+    assert results_without_agents(path) == expected == {"twice": 10, "third": [4, 2, "in\nall"]}
+    assert "# > Take a third.\n# Written by the agent analyst.\ndef third(" in text
+    assert leave(run, how, path) == text
+
+
+@pytest.mark.parametrize("how", ["code", "pull"])
+def test_a_node_with_an_agent_keeps_its_parameters_and_its_return_type(lab, serve, tmp_path, how):
+    code = "def total(sales, factor):\n    return {'units': int(sales['units'].sum()) * factor}\n"
+    add_analyst(lab, serve, python(code), "Fifty.")
+    path = tmp_path / "pipeline.py"
+    run = start_file(lab, path, ASKING_NODE)
+    assert run.wait(60)["report"] == 51
+
+    text = leave(run, how, path)
+
+    assert results_without_agents(path)["report"] == 51
+    assert "# > How many units?" in text
+
+
+def test_a_pull_replaces_the_answer_that_an_earlier_pull_has_written(lab, serve, tmp_path):
+    add_analyst(lab, serve, python(TWICE), "Ten.", python(TWICE.replace("K = 2", "K = 4")), "Twenty.")
+    path = tmp_path / "pipeline.py"
+    task = 'twice = hx.task("analyst", "Double the units.", name="twice").after("sales")'
+    run = start_file(lab, path, f"import hexdag_lab as hx\n\n{task}\ndag = hx.Dag.of(twice)\n")
+    run.wait(60)
+    run.pull(path)
+    run.steer("twice", "Double them again")
+    run.wait(60)
+
+    run.pull(path)
+
+    assert results_without_agents(path) == {"twice": 20}
+
+
+@pytest.mark.parametrize("how", ["code", "pull"])
+def test_any_question_stays_a_comment_without_its_key(lab, serve, tmp_path, how):
+    add_analyst(lab, serve, python(TOTAL), "Five.")
+    goal = f'How many """units"""?\\\nraise SystemExit\r%%\nUse {KEY}'
+    run = lab.start(goal=goal, inputs={"sales": sales_of(2, 3), "unread": 1})
+    run.wait(60)
+    path = tmp_path / "pipeline.py"
+    path.write_text("import hexdag_lab as hx\n\ndag = hx.Dag.of()\n")
+
+    text = leave(run, how, path)
+
+    assert results_without_agents(path) == {"answer": 5}
+    assert KEY not in text
+    assert "unread" not in text
+
+
+@pytest.mark.parametrize("how", ["code", "pull"])
+def test_leaving_the_lab_does_not_run_the_code(lab, serve, tmp_path, how):
+    witness = tmp_path / "ran"
+    code = f"""def touch():
+    try:
+        open({str(witness)!r}, "w").close()
+    except OSError:
+        pass
+
+ZERO = touch() or 0
+
+def answer(sales):
+    return len(sales) + ZERO
+"""
+    add_analyst(lab, serve, python(code), "Two.")
+    run = lab.start(goal="How many rows?", inputs={"sales": sales_of(2, 3)})
+    run.wait(60)
+    path = tmp_path / "pipeline.py"
+    path.write_text("import hexdag_lab as hx\n\ndag = hx.Dag.of()\n")
+
+    assert "ZERO = touch() or 0" in leave(run, how, path)
+    assert not witness.exists()
+
+
+def test_an_exported_answer_draws_its_figure(lab, serve, tmp_path):
+    pytest.importorskip("matplotlib")
+    code = """from matplotlib.figure import Figure
+
+def answer(sales):
+    figure = Figure()
+    figure.subplots().bar(sales["region"], sales["units"])
+    return figure
+"""
+    add_analyst(lab, serve, python(code), "South leads.")
+    run = lab.start(goal="Draw the units", inputs={"sales": sales_of(2, 3)})
+    run.wait(60)
+
+    leave(run, "code", tmp_path / "chart.py")
+
+    [axes] = results_without_agents(tmp_path / "chart.py")["answer"].axes
+    assert [bar.get_height() for bar in axes.patches] == [2, 3]
