@@ -1592,6 +1592,10 @@ export interface CardData {
   test?: CaseReport | null;
   offers?: OfferData[];
   trial?: TriedData | null;
+  answer?: AnswerData;
+  answer_result?: {
+    [k: string]: unknown;
+  };
   fix?: FixData | null;
   calls?: ToolCallsData;
   live?: boolean;
@@ -1941,6 +1945,16 @@ export interface OfferData {
 export interface TriedData {
   actions: ChangedActions[];
   items: ChangedItems[];
+}
+/**
+ * The answer of an agent that computes. `stale` is the mark of words that no longer fit, or empty.
+ */
+export interface AnswerData {
+  question: string;
+  words: string;
+  code: string;
+  stale: string;
+  remarks: string[];
 }
 /**
  * What a fix has in place of evidence: both scores, which are empty if one is missing, what it removes, and
@@ -2722,6 +2736,7 @@ export interface TurnData {
   waited: number;
   cost: number | null;
   changes?: [string, string, string][];
+  code?: string;
   injected?: FieldData[];
   done_at?: number;
   rewind?: "afresh" | "edit";

@@ -1,0 +1,169 @@
+"""Cards, the node's panel, the terminal and MCP show an answer, and say nothing false about it."""
+
+import json
+
+import pytest
+
+import hexdag_lab as hx
+from hexdag_lab.agent_tools.toolbox import Toolbox
+from hexdag_lab.cli.main import main
+from hexdag_lab.core.machine.explain.answers import NOT_COMPUTED, NOT_REVIEWED
+from hexdag_lab.views.model.decision import decision
+from hexdag_lab.views.model.node_panel import node_panel
+from hexdag_lab.views.session.card_trials import CardTrials
+
+from .kit import COMPUTES, TOTAL, add_analyst, add_reviewer, python, sales_of
+
+pytestmark = [*COMPUTES, pytest.mark.slow]
+QUESTION = "How many units?"
+WORDS = "South [bold]leads[/bold] by far."
+CODE = "def answer(sales):\n" + "".join(f"    step_{number} = {number}\n" for number in range(9))
+CODE += "    return int(sales['units'].sum())\n"
+
+
+@pytest.fixture
+def store(tmp_path):
+    return str(tmp_path / "store")
+
+
+@pytest.fixture
+def lab(store):
+    with hx.Lab(pool="inline", store=store) as lab:
+        yield lab
+
+
+def load(extra=0):
+    return sales_of(4000, 321 + extra)
+
+
+def start(lab, **options):
+    task = hx.task("analyst", QUESTION, name="answer", **options).after("sales")
+    return lab.start(hx.Dag.of(hx.NodeSpec("sales", load), task))
+
+
+def open_answer(lab, serve, code=CODE, *, sandbox=None, **options):
+    """Return a run and its answer, which waits for the owner."""
+    add_analyst(lab, serve, python(code), WORDS, WORDS, **({} if sandbox is None else {"sandbox": sandbox}))
+    add_reviewer(lab, serve, {"reason": "", "decision": "reject"})
+    run = start(lab, **options)
+    run.feed.wait_until(
+        lambda state: any(
+            p.is_answer and state.nodes["answer"].state == "SUSPENDED" and (p.ballots or options)
+            for p in state.open_proposals()
+        ),
+        60,
+    )
+    [proposal] = run.state.open_proposals()
+    return run, proposal
+
+
+def card_of(run, proposal):
+    card = decision(run.state, run.state.proposals[proposal.id], run.state.at, run.state.owner)
+    CardTrials(run.state.owner).add_to([card], lambda _: run.view)
+    return card
+
+
+def panel_of(run):
+    return node_panel(run.view, "answer", {}, [])["answer"]
+
+
+def printed(capsys, store, *words):
+    capsys.readouterr()
+    main([*words, "--store", store])
+    return capsys.readouterr().out
+
+
+def test_every_reader_of_an_open_answer_gets_its_question_words_code_and_result(lab, serve, store, capsys):
+    run, proposal = open_answer(lab, serve)
+
+    card = card_of(run, proposal)
+    inbox = printed(capsys, store, "inbox")
+    for_assistant = Toolbox(lab, "reviewer", rows=True).proposal(proposal.id)["text"]
+
+    assert (card["answer"]["question"], card["answer"]["words"]) == (QUESTION, WORDS)
+    assert card["answer_result"]["data"] == 4321
+    assert [line[1:] for line in card["source"][3:]] == CODE.splitlines()
+    assert (card["facts"], card["lost"], card["estimate"]) == ([], None, "")
+    for text in (inbox, for_assistant):
+        assert all(part in text for part in (QUESTION, WORDS, "4321", "step_8 = 8"))
+    for text in (inbox, for_assistant, json.dumps(list(card.values())), run.why("answer")):
+        assert not any(word in text for word in ("restart", "trial", "tried by", "do_task", "calls of models"))
+
+
+def test_a_card_names_the_doubts_about_an_answer(lab, serve):
+    run, proposal = open_answer(lab, serve, "def answer():\n    return 1\n", sandbox=False)
+
+    [alert] = card_of(run, proposal)["alerts"]
+
+    assert "without a sandbox" in alert["headline"]
+    assert "reads none of its inputs" in alert["details"][0]
+
+
+def test_no_screen_has_the_words_or_the_result_of_a_hidden_answer(lab, serve, store, capsys):
+    run, proposal = open_answer(lab, serve, preview=False)
+    tools = Toolbox(lab, "reviewer", rows=True)
+    texts = [json.dumps(card_of(run, proposal)), printed(capsys, store, "inbox"), str(tools.proposal(proposal.id))]
+    texts.append(lab.proposal(proposal.id).to_markdown())
+    lab.vote(proposal.id, "approve")
+    run.wait(60)
+    texts += [str(panel_of(run)), printed(capsys, store, "result", run.id, "answer"), str(tools.node("answer"))]
+
+    for text in texts:
+        assert "step_8" in text
+        assert "South" not in text
+        assert "4321" not in text
+
+
+def test_an_answered_node_shows_its_words_and_marks_them_after_new_data(lab, serve, store, capsys):
+    add_analyst(lab, serve, python(TOTAL), WORDS)
+    run = start(lab)
+    run.wait(60)
+    assert panel_of(run) == {
+        "question": QUESTION,
+        "words": WORDS,
+        "code": TOTAL,
+        "stale": "",
+        "remarks": (NOT_REVIEWED,),
+    }
+    assert not any(word in "\n".join(run.story("answer")) for word in ("restart", "trial", "~1 node"))
+
+    run.set_params("sales", {"extra": 1})
+    run.wait(60)
+
+    assert "earlier data" in panel_of(run)["stale"]
+    for_assistant = Toolbox(lab, "assistant", rows=True).node("answer")["text"]
+    for text in (printed(capsys, store, "result", run.id, "answer"), for_assistant):
+        assert all(part in text for part in (WORDS, "earlier data", "4322", "def answer(sales):"))
+    assert "South" not in Toolbox(lab, "assistant").node("answer")["text"]
+
+
+def test_words_alone_are_not_computed(lab, serve):
+    add_analyst(lab, serve, "Many.", "Many.")
+    run = start(lab)
+    run.wait(60)
+
+    assert panel_of(run)["remarks"] == (NOT_COMPUTED,)
+
+
+def test_the_diff_of_a_later_answer_has_the_whole_code_against_the_earlier(lab, serve):
+    add_analyst(lab, serve, python(CODE), WORDS, python(CODE.replace("sum()", "max()")), "At most 4000.")
+    run = start(lab)
+    run.wait(60)
+    first = run.state.version
+    run.steer("answer", "Give the most")
+    run.wait(60)
+
+    lines = run.diff(first, run.state.version).text.splitlines()
+
+    assert " def answer(sales):" in lines
+    assert lines[-2:] == ["-    return int(sales['units'].sum())", "+    return int(sales['units'].max())"]
+
+
+def test_a_conversation_has_a_try_as_code_with_its_output(lab, serve):
+    add_analyst(lab, serve, python("rows = len(sales)\nprint(rows * 111)"), python(TOTAL), WORDS)
+    run = start(lab)
+    run.wait(60)
+
+    lines = [line.strip() for line in str(run.conversation("answer")).splitlines()]
+
+    assert lines[lines.index("rows = len(sales)") :][:3] == ["rows = len(sales)", "print(rows * 111)", "-> 222"]
