@@ -6,18 +6,20 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from functools import partial
 
+from hexdag_lab.core.dag.answer import GOAL_TASK
 from hexdag_lab.core.dag.code.source.pieces import identity_of
 from hexdag_lab.core.dag.code.syntax import bindings, parsed
+from hexdag_lab.core.dag.tasks import task_of
 from hexdag_lab.core.machine.explain.answers import exported_answer
 
 from .history import NodeHistory, NodeRevision, with_entry
 from .project import Project
 
 
-def with_answers_as_functions(nodes: Mapping[str, NodeHistory], project: Project) -> dict[str, NodeHistory]:
+def with_answers_as_functions(nodes: Mapping[str, NodeHistory], project: Project, goal: str) -> dict[str, NodeHistory]:
     """Return the histories with each answer as a function that its agent has proposed."""
     names = _Names(nodes, project)
-    return {name: history._replace(states=list(_states(history, names))) for name, history in nodes.items()}
+    return {name: history._replace(states=list(_states(history, names, goal))) for name, history in nodes.items()}
 
 
 class _Names:
@@ -45,8 +47,12 @@ def _identity(name: str, statement: str) -> bytes:
     return identity_of(parsed(statement).body[0], name)
 
 
-def _states(history: NodeHistory, names: _Names) -> Iterator[NodeRevision]:
-    for state in history.states:
+def _states(history: NodeHistory, names: _Names, goal: str) -> Iterator[NodeRevision]:
+    first = history.states[0]
+    task = task_of(first.spec)
+    if history.name == GOAL_TASK and task is not None and task.text == goal:  # the lab has made it, and not the file
+        first = first._replace(in_file=False, own_code=False)
+    for state in (first, *history.states[1:]):
         version = state.version
         is_taken = partial(names.is_taken, history.name)
         entry = exported_answer(version.dag, version.inputs, history.name, is_taken=is_taken)

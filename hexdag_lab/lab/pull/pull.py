@@ -93,7 +93,7 @@ def _pull_nodes(connection: Connection, state: RunState, target: Path, *, check:
     scripts = [path for path in partners if target == notebook and path.suffix == ".py"]
     merges, edits = list[Merged](), dict[str, _Edit]()
     for path in (target, *scripts):
-        merged, changed = _merged(path, nodes)
+        merged, changed = _merged(path, nodes, state.discussion.goal)
         merges.append(merged)
         edits |= {edit.document.name: edit for edit in changed}
     new = {name: edit.document.with_cells(edit.cells) for name, edit in edits.items()}
@@ -216,14 +216,14 @@ def write_edits(edits: Sequence[FileEdit]) -> None:
     files.write({edit.document.name: edit.data for edit in edits}, old)
 
 
-def _merged(target: Path, nodes: Mapping[str, NodeHistory]) -> tuple[Merged, list[_Edit]]:
+def _merged(target: Path, nodes: Mapping[str, NodeHistory], goal: str) -> tuple[Merged, list[_Edit]]:
     """Merge the run into a file and its modules, or into a folder, and return the files that change."""
     documents = [document for document in files.read(target) if document.cells]
     try:
         _check_syntax(documents, nodes, strict=target.suffix.lower() != ".ipynb" and not target.is_dir())
         whole = Project(tuple(cell for document in documents for cell in document.cells))
         graph = without_study_cells(whole, nodes)
-        merged = merge(graph, with_answers_as_functions(nodes, graph))
+        merged = merge(graph, with_answers_as_functions(nodes, graph, goal))
         project = with_cells_again(merged.project, (cell for cell in whole.cells if cell not in graph.cells))
         cells = {document.name: project.files.get(document.name, []) for document in documents}
         changed = [one for one in documents if _texts(one.cells) != _texts(cells[one.name])]

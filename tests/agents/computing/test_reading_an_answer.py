@@ -23,7 +23,7 @@ CODE += "    return int(sales['units'].sum())\n"
 
 @pytest.fixture
 def store(tmp_path):
-    return str(tmp_path / "store")
+    return f"sqlite:///{tmp_path}/lab.db"
 
 
 @pytest.fixture
@@ -46,14 +46,7 @@ def open_answer(lab, serve, code=CODE, *, sandbox=None, **options):
     add_analyst(lab, serve, python(code), WORDS, WORDS, **({} if sandbox is None else {"sandbox": sandbox}))
     add_reviewer(lab, serve, {"reason": "", "decision": "reject"})
     run = start(lab, **options)
-    run.feed.wait_until(
-        lambda state: any(
-            p.is_answer and state.nodes["answer"].state == "SUSPENDED" and (p.ballots or options)
-            for p in state.open_proposals()
-        ),
-        60,
-    )
-    [proposal] = run.state.open_proposals()
+    [proposal] = run.wait_for_inbox(60)
     return run, proposal
 
 
