@@ -26,7 +26,7 @@ from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.regions import changed_regions, files_of, regions_in
 from hexdag_lab.core.dag.shown_tasks import shown_params
 from hexdag_lab.core.machine.budget.limits import counts_dollars
-from hexdag_lab.core.machine.explain.answers import describe_effect
+from hexdag_lab.core.machine.explain.answers import describe_effect, why_owner_decides
 from hexdag_lab.core.machine.explain.case_report import changes_queue
 from hexdag_lab.core.machine.explain.checklist import advice_lines, adviser_name, describe_choice
 from hexdag_lab.core.machine.explain.needed import needed_for
@@ -131,6 +131,8 @@ def _tally(state: RunState, proposal: Proposal, opinion: Opinion, viewer: str) -
 
 def progress(state: RunState, proposal: Proposal, opinion: Opinion, viewer: str) -> str:
     """How far an open vote has come, without the missing voters: "0.8 of 3.2 say yes, passes at 2.14"."""
+    if why_owner_decides(state, proposal, viewer):  # no majority can pass it any more
+        return ""
     weighted = weighted_vote(state, proposal, viewer)
     if weighted is None or proposal.electorate is None:
         return progress_of(opinion)

@@ -142,5 +142,5 @@ class ConversationPage:
         for id_, data in self.turns.items():
             if (step := steps.get(data["step_id"])) is not None and step.kind != "receive":
                 is_object = step.kind == "tool" and step.state == "done" and not reader.has_plain_result(step)
-                has_no_result = step.kind == "model" or id_ + RESULT in self.turns
+                has_no_result = step.kind == "model" or "code" in data or id_ + RESULT in self.turns
                 data["rewind"] = "afresh" if has_no_result or is_object else "edit"

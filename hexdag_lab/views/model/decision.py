@@ -14,6 +14,7 @@ from typing import Any
 from hexdag_lab.core.base.wording import listed
 from hexdag_lab.core.dag.cells import CELLS
 from hexdag_lab.core.dag.shown_tasks import shown_params
+from hexdag_lab.core.machine.explain.answers import why_owner_decides
 from hexdag_lab.core.machine.explain.cancelling import is_owners_cancel
 from hexdag_lab.core.machine.explain.case_report import changes_queue
 from hexdag_lab.core.machine.explain.conversation import rivals, thread, why_only_one
@@ -132,6 +133,8 @@ def decision(
         data["action"] = wording.clean(shown["effect"], 300)
         data["facts"], data["lost"], data["runs"] = [], None, []
         data["editable"] = data["routine"] = False
+    if why_owner_decides(state, proposal, viewer):
+        data["vote"] = data["share"] = None
     if proposal.call is not None:
         data["calls"] = tool_calls.calls_data(state, [proposal], viewer)
     return dict(data)

@@ -1,6 +1,8 @@
 """`run.code()` and `run.pull` give an answer as an ordinary function, which needs no agent."""
 
 import runpy
+import sys
+from importlib import import_module
 
 import pytest
 
@@ -80,9 +82,16 @@ def leave(run, how, path):
     return path.read_text()
 
 
+@pytest.fixture(autouse=True)
+def importable(tmp_path, monkeypatch):
+    monkeypatch.syspath_prepend(tmp_path)
+    yield
+    sys.modules.pop("pipeline", None)
+
+
 def start_file(lab, path, text):
     path.write_text(text)
-    return lab.start(runpy.run_path(str(path))["dag"], inputs={"sales": sales_of(2, 3)})
+    return lab.start(import_module(path.stem).dag, inputs={"sales": sales_of(2, 3)})
 
 
 @pytest.mark.parametrize("how", ["code", "pull"])

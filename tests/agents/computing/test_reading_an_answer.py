@@ -1,12 +1,13 @@
 """Cards, the node's panel, the terminal and MCP show an answer, and say nothing false about it."""
 
 import json
+import subprocess
+import sys
 
 import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.agent_tools.toolbox import Toolbox
-from hexdag_lab.cli.main import main
 from hexdag_lab.core.machine.explain.answers import NOT_COMPUTED, NOT_REVIEWED
 from hexdag_lab.views.model.decision import decision
 from hexdag_lab.views.model.node_panel import node_panel
@@ -60,22 +61,25 @@ def panel_of(run):
     return node_panel(run.view, "answer", {}, [])["answer"]
 
 
-def printed(capsys, store, *words):
-    capsys.readouterr()
-    main([*words, "--store", store])
-    return capsys.readouterr().out
+def printed(store, *words):
+    command = [sys.executable, "-m", "hexdag_lab", *words, "--store", store]
+    return subprocess.run(command, capture_output=True, text=True, check=True, timeout=120).stdout
 
 
-def test_every_reader_of_an_open_answer_gets_its_question_words_code_and_result(lab, serve, store, capsys):
+def test_every_reader_of_an_open_answer_gets_its_question_words_code_and_result(lab, serve, store):
     run, proposal = open_answer(lab, serve)
 
     card = card_of(run, proposal)
-    inbox = printed(capsys, store, "inbox")
+    inbox = printed(store, "inbox")
     for_assistant = Toolbox(lab, "reviewer", rows=True).proposal(proposal.id)["text"]
 
     assert (card["answer"]["question"], card["answer"]["words"]) == (QUESTION, WORDS)
     assert card["answer_result"]["data"] == 4321
     assert [line[1:] for line in card["source"][3:]] == CODE.splitlines()
+    assert (card["vote"], card["standing"][0]) == (
+        None,
+        "the owner decides, because it was voted down without a reason",
+    )
     assert (card["facts"], card["lost"], card["estimate"]) == ([], None, "")
     for text in (inbox, for_assistant):
         assert all(part in text for part in (QUESTION, WORDS, "4321", "step_8 = 8"))
@@ -92,14 +96,14 @@ def test_a_card_names_the_doubts_about_an_answer(lab, serve):
     assert "reads none of its inputs" in alert["details"][0]
 
 
-def test_no_screen_has_the_words_or_the_result_of_a_hidden_answer(lab, serve, store, capsys):
+def test_no_screen_has_the_words_or_the_result_of_a_hidden_answer(lab, serve, store):
     run, proposal = open_answer(lab, serve, preview=False)
     tools = Toolbox(lab, "reviewer", rows=True)
-    texts = [json.dumps(card_of(run, proposal)), printed(capsys, store, "inbox"), str(tools.proposal(proposal.id))]
+    texts = [json.dumps(card_of(run, proposal)), printed(store, "inbox"), str(tools.proposal(proposal.id))]
     texts.append(lab.proposal(proposal.id).to_markdown())
-    lab.vote(proposal.id, "approve")
+    lab.vote(proposal.id, lab.owner, "approve")
     run.wait(60)
-    texts += [str(panel_of(run)), printed(capsys, store, "result", run.id, "answer"), str(tools.node("answer"))]
+    texts += [str(panel_of(run)), printed(store, "result", run.id, "answer"), str(tools.node("answer"))]
 
     for text in texts:
         assert "step_8" in text
@@ -107,7 +111,7 @@ def test_no_screen_has_the_words_or_the_result_of_a_hidden_answer(lab, serve, st
         assert "4321" not in text
 
 
-def test_an_answered_node_shows_its_words_and_marks_them_after_new_data(lab, serve, store, capsys):
+def test_an_answered_node_shows_its_words_and_marks_them_after_new_data(lab, serve, store):
     add_analyst(lab, serve, python(TOTAL), WORDS)
     run = start(lab)
     run.wait(60)
@@ -125,7 +129,7 @@ def test_an_answered_node_shows_its_words_and_marks_them_after_new_data(lab, ser
 
     assert "earlier data" in panel_of(run)["stale"]
     for_assistant = Toolbox(lab, "assistant", rows=True).node("answer")["text"]
-    for text in (printed(capsys, store, "result", run.id, "answer"), for_assistant):
+    for text in (printed(store, "result", run.id, "answer"), for_assistant):
         assert all(part in text for part in (WORDS, "earlier data", "4322", "def answer(sales):"))
     assert "South" not in Toolbox(lab, "assistant").node("answer")["text"]
 

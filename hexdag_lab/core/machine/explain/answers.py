@@ -19,6 +19,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.runs.inputs import names_no_input, taken_by_parameter
 from hexdag_lab.core.runs.run import NodeState
+from hexdag_lab.core.votes.policies.for_answers import WHY_OWNER
 
 from .alert import Alert
 
@@ -107,6 +108,23 @@ def describe_effect(proposal: Proposal) -> str:
     below = [name for name in proposal.effect.rerun if name != proposal.node] if proposal.effect else []
     text = f"{proposal.node} gets this code, which runs on new data without a model"
     return f"{text}; {listed(below, most=MAX_NAMED)} will run again" if below else text
+
+
+def why_owner_decides(state: RunState, proposal: Proposal, viewer: str) -> str:
+    """Return why an open answer waits for the owner, and no longer for a majority; empty if it does not."""
+    if not proposal.is_answer or proposal.terminal or proposal.sealed_to(viewer, state.policy_for(proposal)):
+        return ""
+    why = review_of(state, proposal).why_owner
+    return WHY_OWNER[why] if why else ""
+
+
+def answer_notes(state: RunState, proposal: Proposal, viewer: str) -> list[str]:
+    """Say who decides on an open answer, and what a person's no does."""
+    if not proposal.is_answer or proposal.terminal:
+        return []
+    why = why_owner_decides(state, proposal, viewer)
+    notes = [f"the owner decides, because {why}"] if why else []
+    return [*notes, "a person's rejection fails the task; a request for changes sends the answer back"]
 
 
 def describe_stale(answer: ShownAnswer) -> str:

@@ -20,6 +20,7 @@ from hexdag_lab.core.proposals.proposal import Effect, Proposal, ProposalState
 from hexdag_lab.core.runs.plan import Plan, plan
 from hexdag_lab.core.runs.run import is_set_by_hand
 
+from .answers import answer_notes
 from .conversation import Remark, previous, requests_in, rivals, thread, why_only_one
 from .listeners import listening_notes
 from .needed import describe_weightless_owner, needed_for
@@ -56,6 +57,7 @@ def standing(state: RunState, proposal: Proposal, viewer: str = "") -> tuple[str
     if proposal.renews and proposal.id in state.proposals:
         notes.append(f"renews {proposal.renews}, which had expired")
     notes += filter(None, [describe_weightless_owner(state, proposal)])
+    notes += answer_notes(state, proposal, viewer)
     notes += outcome_notes(state, proposal)
     notes += listening_notes(state, proposal)
     notes += _unmarked(state, proposal)

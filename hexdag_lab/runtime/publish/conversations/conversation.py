@@ -207,13 +207,11 @@ def _paragraphs(turn: ConversationTurn, room: int, *, full: bool) -> Iterator[tu
     yield turn.text, MAX_LINES
     if turn.hands_to:
         yield f"hands over to {turn.hands_to}", 1
-    if code and turn.told:  # the step's own result is the lab's record of it
-        turn = replace(turn, result=turn.told, told="")
     if turn.result is not None:
         yield f"-> {turn.result}", MAX_RESULT_LINES
     if turn.error:
         yield f"✕ {turn.error}", MAX_LINES
-    if turn.told:
+    if turn.told and not code:  # a try's output is what the model was told
         yield folded(f"the model was told: {turn.told}"), 1
     if turn.notes:
         yield f"({' · '.join(turn.notes)})", MAX_LINES

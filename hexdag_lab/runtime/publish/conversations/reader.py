@@ -145,7 +145,7 @@ class ConversationReader:
                 message = shown_text(self.values[step.id]) if is_read else step.result
                 transcript.add_receive(index, step, outcome, message)
             elif self._has_value(view, step):
-                transcript.add_tool(index, step, result_text(self.values[step.id]))
+                transcript.add_tool(index, step, result_text(_output_of(step, self.values[step.id])))
             else:
                 transcript.add_tool(index, step, step.result, is_preview=step.result is not None)
         self._transcript, self._read_steps = transcript, read_steps
@@ -220,3 +220,9 @@ def result_text(value: Any) -> str:
     except (TypeError, ValueError):
         return repr(value)
     return text if json.loads(text) == value else repr(value)
+
+
+def _output_of(step: RecordedStep, value: Any) -> Any:
+    """Return a tool's result. That of a try in the sandbox is the lab's own record, whose text is the output."""
+    is_try = step.name == "python" and isinstance(value, dict) and {"text", "pictures"} <= value.keys()
+    return value["text"] if is_try else value

@@ -160,8 +160,6 @@ function Content({ id, turn, host }: Props) {
   const isWhole = host.whole.includes(id);
   const isRepeated = turn.role === "user" && host.shownAbove.some((text) => turn.text.includes(text));
   const most = isRepeated ? MAX_UNFOLDED.repeated : MAX_UNFOLDED.message;
-  // The result of a try is the lab's own record of it. The model was told its prints and its value.
-  const output = turn.code && turn.told;
   const doneAt = turn.done_at && new Date(turn.done_at * 1000);
   return (
     <>
@@ -191,11 +189,11 @@ function Content({ id, turn, host }: Props) {
       ))}
       {turn.result !== null && (
         <div class="verbatim returned">
-          <Long text={output || turn.result || '""'} most={MAX_UNFOLDED[output ? "message" : "result"]} isWhole={isWhole} />
+          <Long text={turn.result || '""'} most={MAX_UNFOLDED[turn.code ? "message" : "result"]} isWhole={isWhole} />
         </div>
       )}
       {turn.error && <div class="verbatim bad">✕ {turn.error}</div>}
-      {turn.told && !output && (
+      {turn.told && (
         <Fold label="what the model was told">
           <div class="verbatim">{turn.told}</div>
         </Fold>

@@ -149,7 +149,7 @@ def _owners_definitions(spec: NodeSpec) -> tuple[str, list[Definition]]:
     function = _asking_function(spec)
     annotation = ast.unparse(function.returns) if function and function.returns else ""
     places = [(spec.source.module, name) for name in sorted(global_names(annotation))]
-    if any(part.kind == "class" for part in needed(places, known)):
+    if any(part.kind in ("class", "unknown") for part in needed(places, known)):
         return annotation, needed([*spec.source.uses, *places], known)
     return "", needed(spec.source.uses, known)
 
