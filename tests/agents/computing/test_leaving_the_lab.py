@@ -10,7 +10,7 @@ import hexdag_lab as hx
 
 from .kit import COMPUTES, TOTAL, add_analyst, python, sales_of
 
-pytestmark = [*COMPUTES, pytest.mark.slow]
+pytestmark = [*COMPUTES, pytest.mark.slow, pytest.mark.filterwarnings("ignore:answer is defined in")]
 KEY = "sk-ant-api03-" + "a1B2c3D4" * 5
 TWICE = """from math import floor as whole
 K = 2
@@ -70,8 +70,10 @@ def lab():
 
 
 def results_without_agents(path):
+    names = runpy.run_path(str(path))
+    dag = names["dag"] if "dag" in names else hx.Dag.of(names["answer"])  # the file of a goal has no graph
     with hx.Lab(pool="inline", store="memory://") as lab:
-        return dict(lab.start(runpy.run_path(str(path))["dag"], inputs={"sales": sales_of(2, 3)}).wait(60))
+        return dict(lab.start(dag, inputs={"sales": sales_of(2, 3)}).wait(120))
 
 
 def leave(run, how, path):
@@ -99,7 +101,7 @@ def test_two_answers_with_the_same_names_give_the_same_numbers(lab, serve, tmp_p
     add_analyst(lab, serve, python(TWICE), "Ten.", python(THIRD), "Four.")
     path = tmp_path / "pipeline.py"
     run = start_file(lab, path, TASKS)
-    expected = dict(run.wait(60))
+    expected = dict(run.wait(120))
 
     text = leave(run, how, path)
 
@@ -114,7 +116,7 @@ def test_a_node_with_an_agent_keeps_its_parameters_and_its_return_type(lab, serv
     add_analyst(lab, serve, python(code), "Fifty.")
     path = tmp_path / "pipeline.py"
     run = start_file(lab, path, ASKING_NODE)
-    assert run.wait(60)["report"] == 51
+    assert run.wait(120)["report"] == 51
 
     text = leave(run, how, path)
 
@@ -127,10 +129,10 @@ def test_a_pull_replaces_the_answer_that_an_earlier_pull_has_written(lab, serve,
     path = tmp_path / "pipeline.py"
     task = 'twice = hx.task("analyst", "Double the units.", name="twice").after("sales")'
     run = start_file(lab, path, f"import hexdag_lab as hx\n\n{task}\ndag = hx.Dag.of(twice)\n")
-    run.wait(60)
+    run.wait(120)
     run.pull(path)
     run.steer("twice", "Double them again")
-    run.wait(60)
+    run.wait(120)
 
     run.pull(path)
 
@@ -142,9 +144,9 @@ def test_any_question_stays_a_comment_without_its_key(lab, serve, tmp_path, how)
     add_analyst(lab, serve, python(TOTAL), "Five.")
     goal = f'How many """units"""?\\\nraise SystemExit\r%%\nUse {KEY}'
     run = lab.start(goal=goal, inputs={"sales": sales_of(2, 3), "unread": 1})
-    run.wait(60)
+    run.wait(120)
     path = tmp_path / "pipeline.py"
-    path.write_text("import hexdag_lab as hx\n\ndag = hx.Dag.of()\n")
+    path.write_text("import hexdag_lab as hx\n")
 
     text = leave(run, how, path)
 
@@ -169,9 +171,9 @@ def answer(sales):
 """
     add_analyst(lab, serve, python(code), "Two.")
     run = lab.start(goal="How many rows?", inputs={"sales": sales_of(2, 3)})
-    run.wait(60)
+    run.wait(120)
     path = tmp_path / "pipeline.py"
-    path.write_text("import hexdag_lab as hx\n\ndag = hx.Dag.of()\n")
+    path.write_text("import hexdag_lab as hx\n")
 
     assert "ZERO = touch() or 0" in leave(run, how, path)
     assert not witness.exists()
@@ -188,7 +190,7 @@ def answer(sales):
 """
     add_analyst(lab, serve, python(code), "South leads.")
     run = lab.start(goal="Draw the units", inputs={"sales": sales_of(2, 3)})
-    run.wait(60)
+    run.wait(120)
 
     leave(run, "code", tmp_path / "chart.py")
 

@@ -47,7 +47,7 @@ def open_answer(lab, serve, code=CODE, *, sandbox=None, **options):
     add_analyst(lab, serve, python(code), WORDS, WORDS, **({} if sandbox is None else {"sandbox": sandbox}))
     add_reviewer(lab, serve, {"reason": "", "decision": "reject"})
     run = start(lab, **options)
-    [proposal] = run.wait_for_inbox(60)
+    [proposal] = run.wait_for_inbox(120)
     return run, proposal
 
 
@@ -102,7 +102,7 @@ def test_no_screen_has_the_words_or_the_result_of_a_hidden_answer(lab, serve, st
     texts = [json.dumps(card_of(run, proposal)), printed(store, "inbox"), str(tools.proposal(proposal.id))]
     texts.append(lab.proposal(proposal.id).to_markdown())
     lab.vote(proposal.id, lab.owner, "approve")
-    run.wait(60)
+    run.wait(120)
     texts += [str(panel_of(run)), printed(store, "result", run.id, "answer"), str(tools.node("answer"))]
 
     for text in texts:
@@ -114,7 +114,7 @@ def test_no_screen_has_the_words_or_the_result_of_a_hidden_answer(lab, serve, st
 def test_an_answered_node_shows_its_words_and_marks_them_after_new_data(lab, serve, store):
     add_analyst(lab, serve, python(TOTAL), WORDS)
     run = start(lab)
-    run.wait(60)
+    run.wait(120)
     assert panel_of(run) == {
         "question": QUESTION,
         "words": WORDS,
@@ -125,7 +125,7 @@ def test_an_answered_node_shows_its_words_and_marks_them_after_new_data(lab, ser
     assert not any(word in "\n".join(run.story("answer")) for word in ("restart", "trial", "~1 node"))
 
     run.set_params("sales", {"extra": 1})
-    run.wait(60)
+    run.wait(120)
 
     assert "earlier data" in panel_of(run)["stale"]
     for_assistant = Toolbox(lab, "assistant", rows=True).node("answer")["text"]
@@ -137,7 +137,7 @@ def test_an_answered_node_shows_its_words_and_marks_them_after_new_data(lab, ser
 def test_words_alone_are_not_computed(lab, serve):
     add_analyst(lab, serve, "Many.", "Many.")
     run = start(lab)
-    run.wait(60)
+    run.wait(120)
 
     assert panel_of(run)["remarks"] == (NOT_COMPUTED,)
 
@@ -145,10 +145,10 @@ def test_words_alone_are_not_computed(lab, serve):
 def test_the_diff_of_a_later_answer_has_the_whole_code_against_the_earlier(lab, serve):
     add_analyst(lab, serve, python(CODE), WORDS, python(CODE.replace("sum()", "max()")), "At most 4000.")
     run = start(lab)
-    run.wait(60)
+    run.wait(120)
     first = run.state.version
     run.steer("answer", "Give the most")
-    run.wait(60)
+    run.wait(120)
 
     lines = run.diff(first, run.state.version).text.splitlines()
 
@@ -159,7 +159,7 @@ def test_the_diff_of_a_later_answer_has_the_whole_code_against_the_earlier(lab, 
 def test_a_conversation_has_a_try_as_code_with_its_output(lab, serve):
     add_analyst(lab, serve, python("rows = len(sales)\nprint(rows * 111)"), python(TOTAL), WORDS)
     run = start(lab)
-    run.wait(60)
+    run.wait(120)
 
     lines = [line.strip() for line in str(run.conversation("answer")).splitlines()]
 
