@@ -1,0 +1,37 @@
+"""A run whose task `answer` has been answered, for the tests of what happens afterwards."""
+
+import warnings
+
+import hexdag_lab as hx
+
+from .kit import TOTAL, add_analyst, python, sales_of
+
+WORDS = "Six units were sold."
+LARGEST = "def answer(sales):\n    return int(sales['units'].max())\n"
+
+
+def question(**options):
+    return hx.task("analyst", "How many units were sold?", "Units sold", name="answer", **options).after("sales")
+
+
+def answered(lab, serve, *later_answers, nodes=None, code=TOTAL, **start):
+    """Return a run that has rested, and its analyst's server, which has had two requests."""
+    server = add_analyst(lab, serve, python(code), WORDS, *later_answers)
+    dag = hx.Dag.of(*nodes or [question()])
+    run = lab.start(dag, inputs={} if "sales" in dag else {"sales": sales_of(1, 2, 3)}, **start)
+    run.wait(120)
+    return run, server
+
+
+def explained(run, node="answer"):
+    """Return a node's words, and the text of the warning that they are stale."""
+    with warnings.catch_warnings(record=True) as warned:
+        warnings.simplefilter("always")
+        words = run.explanation(node)
+    return words, "".join(str(one.message) for one in warned if one.category is hx.StaleWarning)
+
+
+def follow(advice, run):
+    """Make the last call of `run` that a message offers."""
+    call = advice[advice.rindex("run.") :]
+    eval(call[: call.index(")") + 1], {"run": run})
