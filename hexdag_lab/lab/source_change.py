@@ -207,7 +207,7 @@ class TextEditor:
         old = self._dag.nodes.get(name)
         if old is not None and old.answer is not None:  # it stays text, which only the sandbox runs
             _check_code_of_answer(self._state, old, source)
-            edited = old.but(answer=old.answer.with_source(source))
+            edited = old.with_answer(old.answer.with_source(source))
             return with_params(edited, params) if params else edited
         function = entry_function(source, name, old)
         values = {**(own_params(old) if old is not None else {}), **params}

@@ -20,6 +20,7 @@ from .code.source.cell_order import same_but_for_order
 from .code.source.pieces import edited_defaults, same_source
 from .code.source.text_nodes import is_text, own_params
 from .dag import Dag
+from .kept_answers import has_other_docstring
 from .keys import under_first_scheme
 from .node import NOT_READ, Node, NodeSpec, all_current, current, spec_of, variant
 from .structure.entry import existing_nodes
@@ -30,8 +31,10 @@ def same_node(stored: NodeSpec, live: NodeSpec) -> bool:
 
     Approved code that was pulled into the file counts as the same: see `same_source`. So does code whose cells
     ran in another order. An agent's answer is no difference, since no definition has it."""
-    if live.answer is None:
-        stored = stored.without_answer()
+    if stored.answer is not None and live.answer is None:
+        if has_other_docstring(live, stored):
+            return False
+        stored = stored.with_answer(None)
     if stored.digest == live.digest or same_source(stored, live) or same_but_for_order(stored, live):
         return True
     if stored.code.own:

@@ -210,19 +210,11 @@ class NodeSpec:
         kept = {param: name for param, name in old.inputs.items() if self._is_open or param in self.wiring.names}
         return self.but(inputs=kept) if kept else self
 
-    def with_answer_of(self, old: NodeSpec) -> NodeSpec:
-        """This spec with the answer of one that it replaces, if it is for the same agent. No cell has that answer.
+    def with_answer(self, answer: Answer | None) -> NodeSpec:
+        """This spec with another answer. With None, it is as its author has written it.
 
         :meta private:"""
-        if old.answer is None or self.answer is not None or self.agent != old.agent:
-            return self
-        return self._copied(answer=old.answer, _digest=None, _placed=None)
-
-    def without_answer(self) -> NodeSpec:
-        """This spec as its author has written it.
-
-        :meta private:"""
-        return self if self.answer is None else self._copied(answer=None, _digest=None, _placed=None)
+        return self if answer is self.answer else self._copied(answer=answer, _digest=None, _placed=None)
 
     def _inherit(self, node: Node[..., Any]) -> None:
         """Take the options of a `@node`, except those that this spec sets itself."""

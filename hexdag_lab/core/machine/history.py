@@ -147,7 +147,7 @@ def _divergences(state: RunState, name: str) -> Iterator[tuple[Version, Divergen
     before: NodeSpec | None = None
     for version, revised, origin in revisions_of(state, name):
         # An answer belongs to the run alone, so it does not move a node away from its cell.
-        spec = None if revised is None else revised.without_answer()
+        spec = None if revised is None else revised.with_answer(None)
         if spec == before:
             continue
         before = spec

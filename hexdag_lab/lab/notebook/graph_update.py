@@ -16,6 +16,7 @@ from hexdag_lab.core.dag.code.source.pieces import same_call, same_function
 from hexdag_lab.core.dag.code.source.text_nodes import is_text, own_params
 from hexdag_lab.core.dag.code_change import same_node
 from hexdag_lab.core.dag.dag import Dag, unbound_params
+from hexdag_lab.core.dag.kept_answers import with_answer_of
 from hexdag_lab.core.dag.node import NodeSpec, all_current, part_of
 from hexdag_lab.core.dag.structure.entry import Entry
 from hexdag_lab.core.dag.tasks import with_run_inputs
@@ -83,7 +84,7 @@ def graph_update(
                 rewritten += [] if part_of(cell) else [name]
             if spec is not None and (cut or name not in head or not same_node(head.nodes[name], spec)):
                 new[name] = spec if spec is cell else spec.after(sorted(_explicit(head, name) - cut))
-        new |= {name: spec.with_answer_of(head.nodes[name]) for name, spec in new.items() if name in head}
+        new |= {name: with_answer_of(spec, head.nodes[name]) for name, spec in new.items() if name in head}
         dropped = _dropped_parts(head, cells, rewritten)
         fresh = new or dropped or not _is_wired(head)
         approved = {name: _approved_wires(state, spec) for name, spec in new.items()}

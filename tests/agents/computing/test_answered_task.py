@@ -8,7 +8,8 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.agents.prompt_context import node_line
-from hexdag_lab.core.dag.tasks import task_of
+from hexdag_lab.core.dag.code_change import same_graph
+from hexdag_lab.core.dag.tasks import task_of, tasks_for
 from hexdag_lab.core.machine import messages as ms
 from tests.cli.conftest import Shell
 from tests.runtime.kit import until
@@ -17,10 +18,6 @@ from .answered import LARGEST, WORDS, answered, explained, question
 from .kit import APPROVE, COMPUTES, TOTAL, add_analyst, add_reviewer, python, sales_of
 
 pytestmark = [*COMPUTES, pytest.mark.slow]
-
-
-def total(sales) -> int:
-    """How many units were sold?"""
 
 
 def is_wanted():
@@ -44,7 +41,7 @@ def test_it_keeps_its_question_options_and_conversation_also_in_a_fork_and_after
             assert kinds_of_steps(one) == ["model", "tool", "model"]
             one.rerun("answer")
             assert one.wait(120)["answer"] == 6
-            assert one.dag.nodes["answer"].without_answer().digest == run.version(1).dag.nodes["answer"].digest
+            assert one.dag.nodes["answer"].with_answer(None).digest == run.version(1).dag.nodes["answer"].digest
             assert one.dag.nodes["answer"].hides_result
             assert task_of(one.dag.nodes["answer"]) == ("analyst", "Units sold", "How many units were sold?")
             assert (one.source("answer"), explained(one)) == (TOTAL, (WORDS, ""))
@@ -92,8 +89,6 @@ def test_its_code_runs_and_can_be_edited_although_its_agent_has_left(lab, serve)
 
 
 def test_a_script_that_starts_its_run_again_keeps_the_answer(lab, serve):
-    from hexdag_lab.core.dag.code_change import same_graph
-
     run, _ = answered(lab, serve)
     assert same_graph(run.dag, hx.Dag.of(question()))
 
@@ -127,7 +122,7 @@ def test_each_note_asks_the_agent_again_and_counts_as_read(lab, serve):
     assert len(server.asked) == 5
 
 
-def test_a_note_during_the_vote_withdraws_the_answer_and_is_read(lab, serve):
+def test_a_note_during_the_vote_ends_the_answer_and_is_read(lab, serve):
     server = add_analyst(lab, serve, python(TOTAL), WORDS, python(LARGEST), "At most three.")
     is_noted = threading.Event()
     reviewer = serve(lambda prompt: is_noted.wait(120) and APPROVE)
@@ -137,7 +132,7 @@ def test_a_note_during_the_vote_withdraws_the_answer_and_is_read(lab, serve):
     run.steer("answer", "Give the largest instead")
     is_noted.set()
     assert (run.wait(120)["answer"], explained(run)) == (3, ("At most three.", ""))
-    assert [proposal.state for proposal in run.proposals.values()] == ["WITHDRAWN", "APPLIED", "APPLIED"]
+    assert [proposal.state for proposal in run.proposals.values()] == ["SUPERSEDED", "APPLIED", "APPLIED"]
     assert len(server.asked) == 4
 
 
@@ -185,15 +180,13 @@ def test_a_planner_repairs_it_with_a_new_question_and_needs_no_person(lab, serve
     lab.add_agent(hx.LLMAgent("planner", model="scripted", url=planner.url, plans=True, votes=False))
     add_reviewer(lab, serve)
     repair = python(TOTAL.replace("units", "pieces"))
-    run, _ = answered(lab, serve, repair, "Nine pieces.", policy=hx.Majority(among=["reviewer"]))
+    run, _ = answered(lab, serve, repair, "Nine pieces.", policy=hx.Majority())
     fork = run.fork(inputs={"sales": sales_of(4, 5).rename(columns={"units": "pieces"})})
     assert fork.wait(120)["answer"] == 9
     assert "a rerun only runs the same code" in planner.asked[-1].prompt
     assert "a rerun only runs the same code" not in node_line(run.at(1).state, "answer")
 
 
-def test_its_readers_and_watchers_still_match_it(lab, serve):
-    from hexdag_lab.core.dag.tasks import tasks_for
-
+def test_it_still_counts_among_the_tasks_of_its_agent(lab, serve):
     run, _ = answered(lab, serve)
     assert tasks_for(["analyst"], run.dag.nodes) == ["answer"]

@@ -109,7 +109,7 @@ def test_an_edit_that_could_not_be_called_is_refused(lab, serve, code, error):
 def test_an_assistants_edit_needs_a_person_and_stays_in_the_answer(lab, serve):
     from hexdag_lab.agent_tools.toolbox import Toolbox
 
-    lab.invite("claude")
+    lab.add_agent(hx.Agent("claude"))
     run, _ = answered(lab, serve)
     Toolbox(lab, "claude").propose_code("answer", LARGEST, "the largest says more", run=run.id)
     (proposal,) = run.wait_for_inbox(120)
@@ -146,7 +146,7 @@ def test_the_cache_neither_holds_nor_serves_it(lab, serve):
     def answer(sales) -> int:
         """How many units were sold?"""
 
-    run, server = answered(lab, serve, python(LARGEST), "At most three.", nodes=[answer])
+    run, _ = answered(lab, serve, python(LARGEST), "At most three.", nodes=[answer])
     run.rerun("answer")
     run.wait(120)
     assert lab.start(hx.Dag.of(answer), inputs={"sales": sales_of(1, 2, 3)}).wait(120)["answer"] == 3

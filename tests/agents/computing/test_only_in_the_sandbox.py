@@ -85,7 +85,8 @@ def test_a_dry_run_of_the_answered_graph_keeps_it_in_the_sandbox(lab, serve, mar
 def test_a_study_keeps_it_in_the_sandbox(lab, serve, mark, sandbox):
     run, server = answered(lab, serve, nodes=[weight, sales, question(), score], code=marking(mark))
     study = run.improve("score", may_change=["weight"], best="max", sandbox=sandbox)
-    experiment = study.experiment(params={"weight": {"factor": 5}}).wait(120)
+    experiment = study.submit(params={"weight": {"factor": 5}})
+    experiment.wait(120)
     assert (experiment.score, len(server.asked)) == (10, 2)
 
 

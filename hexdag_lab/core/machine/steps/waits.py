@@ -12,13 +12,11 @@ from hexdag_lab.core.machine.execution.attempt_failures import of_current_attemp
 from hexdag_lab.core.machine.execution.run_control import move_now
 from hexdag_lab.core.machine.execution.shards import wake
 from hexdag_lab.core.machine.notes.looks import has_missed_note, start_again
-from hexdag_lab.core.machine.proposals import apply_proposal
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.runs.run import NodeRecord
 from hexdag_lab.core.runs.steps import StepOutcome, Wake
 from hexdag_lab.core.runs.worker import WorkerState
-from hexdag_lab.core.votes.agent import LAB
 
 from . import announced as announced_steps
 from . import noes, skipped_calls
@@ -82,15 +80,6 @@ def _follow_cases(step: Step) -> None:
             step.emit(ev.NodeUnparked, node=event.node, version=step.state.version)
 
 
-def _withdraw_noted_answers(step: Step) -> None:
-    """An answer that has missed a note needs no vote any more: its agent reads the note, and answers again."""
-    for proposal in step.state.open_proposals():
-        rec = step.record(proposal.node) if proposal.is_answer else None
-        if rec is not None and rec.waits_for == proposal.id and has_missed_note(step.state, proposal.node):
-            start_again(step, proposal.node, "it had answered")
-            apply_proposal.end(step, ev.ProposalWithdrawn, proposal.id, "a note has come since this answer", LAB)
-
-
 def _restart_noted(step: Step) -> None:
     """Restarts the nodes that wait for a person and have missed a note, or a yes would go to an outdated request.
 
@@ -102,7 +91,6 @@ def _restart_noted(step: Step) -> None:
                 continue
             if has_missed_note(step.state, question.node):
                 start_again(step, question.node, "it was waiting for a person")
-        _withdraw_noted_answers(step)
     steps = step.state.steps
     if not (step.events and steps.node_waits):
         return
