@@ -180,7 +180,9 @@ def test_a_planner_repairs_it_with_a_new_question_and_needs_no_person(lab, serve
     lab.add_agent(hx.LLMAgent("planner", model="scripted", url=planner.url, plans=True, votes=False))
     add_reviewer(lab, serve)
     repair = python(TOTAL.replace("units", "pieces"))
-    run, _ = answered(lab, serve, repair, "Nine pieces.", policy=hx.Majority())
+    add_analyst(lab, serve, python(TOTAL), WORDS, repair, "Nine pieces.", votes=False)
+    run = lab.start(hx.Dag.of(question()), inputs={"sales": sales_of(1, 2, 3)}, policy=hx.Majority())
+    run.wait(120)
     fork = run.fork(inputs={"sales": sales_of(4, 5).rename(columns={"units": "pieces"})})
     assert fork.wait(120)["answer"] == 9
     assert "a rerun only runs the same code" in planner.asked[-1].prompt
