@@ -325,8 +325,8 @@ class RunContext:
         if task.computation is not None and task.computation.is_hidden:  # the description has rows
             answer = replace(answer, inputs_text="")
         # A later attempt that replays the conversation finds the same proposal.
-        content = sha256(answer.identity()).hexdigest()[:12]
-        id_ = self._earlier.proposal_id(_key(f"answer-{task.sees}-{answer.number}-{content}"))
+        content = sha256(f"{task.sees}".encode() + answer.identity()).hexdigest()[:10]
+        id_ = self._earlier.proposal_id(_key(f"{answer.number}-{content}"))
         decided = (task.decisions or {}).get(id_)
         if decided is None:
             spec = self.dag.nodes[task.node].but(answer=answer)

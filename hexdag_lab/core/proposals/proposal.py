@@ -32,7 +32,7 @@ from hexdag_lab.core.votes.tally_weights import weights_in_vote
 
 from .rules import NewRules
 from .steer import Steer
-from .subjects import BudgetIncrease, CallSubject, GraphChange, Steering, Subject
+from .subjects import AnswerSubject, BudgetIncrease, CallSubject, GraphChange, Steering, Subject
 from .subjects import kind_of as kind_of
 from .tool_call import ProposedCall
 from .tool_changes import ApprovalChange
@@ -512,6 +512,8 @@ class Proposal:
             return Steering(self.steers)
         if self.raises is not None:
             return BudgetIncrease(self.increase)
+        if self.is_answer:
+            return AnswerSubject(self.node)
         return GraphChange(self.changeset, self.fix)
 
     @property
