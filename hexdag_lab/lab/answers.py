@@ -1,13 +1,14 @@
-"""What `Run` gives of a node whose agent computes: its words, its conversation, and no debugger."""
+"""What `Run` gives of a node whose agent computes: its words, its conversation, and no debugger or study."""
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Any
 
 from hexdag_lab.core.base.errors import HexdagError, Refused, StaleWarning
 from hexdag_lab.core.dag.answer import NEW_WORDS
 from hexdag_lab.core.dag.node import NodeSpec
-from hexdag_lab.core.machine.answers import why_words_are_stale
+from hexdag_lab.core.machine.answers import computes, why_words_are_stale
 from hexdag_lab.core.machine.evolve import replayed
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.run import is_set_by_hand
@@ -62,3 +63,16 @@ def refusal_to_debug(spec: NodeSpec) -> Refused:
         return Refused(f"{name} is a task for {spec.agent}, and has no function to debug", rule="task", fix=fix)
     fix = f"read run.source({name!r}); if you trust it, paste it into a cell, and call it with run.inputs({name!r})"
     return Refused(f"the code of {name} is by {spec.agent}, so it runs only in its sandbox", rule="task", fix=fix)
+
+
+def refuse_in_study(state: RunState, may_change: Iterable[str], scored: Iterable[str]) -> None:
+    """Raise `Refused` if experiments would have to run a node whose agent computes. A study calls no agent's code."""
+    dag = state.dag
+    changeable = {name for name in may_change if name in dag}
+    scored_nodes = {name.partition(".")[0] for name in scored} & dag.nodes.keys()  # "node.key" names a part
+    repeated = (changeable | dag.below(*changeable)) & (scored_nodes | dag.above(*scored_nodes))
+    for name in sorted(repeated):
+        if computes(state, dag.nodes[name]):
+            problem = f"experiments would have to run {name}, whose code is by an agent and stays in its own sandbox"
+            fix = "read run.code(), which has it as an ordinary function, and study a run of that file"
+            raise Refused(problem, rule="answer", fix=fix)

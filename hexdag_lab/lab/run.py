@@ -1023,6 +1023,7 @@ class Run:
             cost=exact(cost, "cost"),
             shares_rows=rows,
         )
+        answer_api.refuse_in_study(self.state, asked.may_change, [asked.objective, asked.holdout])
         return study_opening.open_study(self._connection, self.id, asked, name_of(by or self._connection.owner))
 
     @property

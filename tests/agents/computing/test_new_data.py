@@ -111,8 +111,9 @@ def test_an_assistants_edit_needs_a_person_and_stays_in_the_answer(lab, serve):
 
     lab.add_agent(hx.Agent("claude"))
     run, _ = answered(lab, serve)
-    Toolbox(lab, "claude").propose_code("answer", LARGEST, "the largest says more", run=run.id)
-    (proposal,) = run.wait_for_inbox(120)
+    reply = Toolbox(lab, "claude").propose_code("answer", LARGEST, "the largest says more", run=run.id)
+    assert run.inbox(), reply
+    (proposal,) = run.inbox()
     assert run.state.proposals[proposal.id].electorate.risky == ("answer",)
     proposal.vote("dana", "approve")
     assert run.wait(120)["answer"] == 3

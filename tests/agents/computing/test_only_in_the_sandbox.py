@@ -81,13 +81,11 @@ def test_a_dry_run_of_the_answered_graph_keeps_it_in_the_sandbox(lab, serve, mar
     assert (dry_run.wait(120)["answer"], len(server.asked)) == (9, 2)
 
 
-@pytest.mark.parametrize("sandbox", [True, False])
-def test_a_study_keeps_it_in_the_sandbox(lab, serve, mark, sandbox):
-    run, server = answered(lab, serve, nodes=[weight, sales, question(), score], code=marking(mark))
-    study = run.improve("score", may_change=["weight"], best="max", sandbox=sandbox)
-    experiment = study.submit(params={"weight": {"factor": 5}})
-    experiment.wait(120)
-    assert (experiment.score, len(server.asked)) == (10, 2)
+@pytest.mark.parametrize("changed", ["weight", "answer"])
+def test_a_study_that_would_run_it_is_refused(lab, serve, mark, changed):
+    run, _ = answered(lab, serve, nodes=[weight, sales, question(), score], code=marking(mark))
+    with pytest.raises(hx.Refused, match="experiments would have to run answer"):
+        run.improve("score", may_change=[changed], best="max", sandbox=False)
 
 
 @pytest.mark.parametrize("seed", range(2))
