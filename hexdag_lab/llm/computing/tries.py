@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass
 from hashlib import sha256
 from inspect import Parameter
@@ -33,7 +34,7 @@ from hexdag_lab.serialization.picture import Picture
 from hexdag_lab.serialization.preview import preview_of
 from hexdag_lab.worker.context import CodeBlob, RunContext
 from hexdag_lab.worker.sandbox.answers import call_answer
-from hexdag_lab.worker.sandbox.scratch import Scratch
+from hexdag_lab.worker.sandbox.scratch import SandboxFault, Scratch
 from hexdag_lab.worker.services import WorkerServices
 from hexdag_lab.worker.steps.tool import tool
 
@@ -74,20 +75,13 @@ class Tries:
         self._name, self._variables = python_name(ctx.node), list(inputs)
         self._scratch = Scratch(ctx.task, services, inputs)
         self._definitions: dict[Place, Definition] = {}  # by place, since the calls of one answer run side by side
-        matter = _matter_of(ctx.task.computation)
+        self._matter = _matter_of(ctx.task.computation)
+        self._has_fault = False
 
         def python(code: str) -> Any:  # pydantic-ai would warn that a `TryRecord` has no schema
-            return self._run(code)
+            return self._take_step(PYTHON, self._run, code)
 
-        def present_code(code: str) -> TryRecord:
-            return self._call(code)
-
-        def key(code: str) -> list[str]:
-            return [code, *matter]
-
-        step = tool(python, read_only=True, key=key)
-        self.toolset = _RecordingToolset(FunctionToolset([Tool(step, name=PYTHON, description=prompts.TOOL)]), self)
-        self._present_code = tool(present_code, read_only=True, key=key)
+        self.toolset = _RecordingToolset(FunctionToolset([Tool(python, description=prompts.TOOL)]), self)
 
     @property
     def first_line(self) -> str:
@@ -100,7 +94,7 @@ class Tries:
 
     def call_present_code(self, source: str) -> Definition:
         """Run the code that the node has already. This is a step too."""
-        return _definition_of(self._present_code(source))
+        return _definition_of(self._take_step("present_code", self._call, source))
 
     def reads_no_input(self, definition: Definition) -> bool:
         if definition.tried is None or not self._variables:
@@ -117,6 +111,25 @@ class Tries:
             if self.reads_no_input(definition) and not any(map(self.reads_no_input, earlier)):
                 lines.append(prompts.READS_NO_INPUT)
         return LabResult("\n".join(lines), _shown(step["pictures"]))
+
+    def _take_step(self, name: str, run: Callable[[str], TryRecord], code: str) -> TryRecord:
+        """Run some code as a step of the node, or replay that step."""
+
+        def step(code: str) -> TryRecord:
+            try:
+                return run(code)
+            except SandboxFault:
+                self._has_fault = True
+                raise
+
+        marked = tool(step, name=name, read_only=True, key=lambda code: [code, *self._matter])
+        while True:
+            try:
+                return marked(code)
+            except SandboxFault:
+                # After a note, errors replay too. The machine may have been repaired, so then the code runs again.
+                if self._has_fault:
+                    raise
 
     def _run(self, code: str) -> TryRecord:
         outcome = self._scratch.run_cell(code)
