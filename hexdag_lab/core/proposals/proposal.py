@@ -408,6 +408,13 @@ class Proposal:
     is_goal_note: bool = field(default=False, kw_only=True)  #: the lab tells a task why the goal is not met
 
     @property
+    def answered_node(self) -> str:
+        """The node that it gives an answer, if it `is_answer`."""
+        assert self.is_answer
+        assert self.node is not None
+        return self.node
+
+    @property
     def counts_for_caps(self) -> bool:
         """Whether it counts towards its agent's cap on proposals. A renewal and an answer were asked for."""
         return not (self.renews or self.is_answer)

@@ -56,7 +56,7 @@ class ProposedAnswer:
         answer = answer_reviews.answer_in(proposal)
         version = state.versions[proposal.checked - 1]
         then = state if version.number == state.version else state._replace(dag=version.dag, nodes=version.nodes)
-        self.node = proposal.node
+        self.node = proposal.answered_node
         self.question = masked_for_review(_question_of(proposal.changeset.new_specs[self.node]))
         self.hidden: tuple[str, ...] = ()
         self.notes: tuple[str, ...] = ()

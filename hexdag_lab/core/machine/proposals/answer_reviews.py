@@ -24,7 +24,7 @@ class AnswerReview(NamedTuple):
 
 def answer_in(proposal: Proposal) -> Answer:
     """Return the answer that a proposal with `is_answer` gives to its node."""
-    answer = proposal.changeset.new_specs[proposal.node].answer
+    answer = proposal.changeset.new_specs[proposal.answered_node].answer
     assert answer is not None
     return answer
 

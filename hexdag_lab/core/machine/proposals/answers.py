@@ -75,7 +75,7 @@ def electorate_of_answer(state: RunState, proposal: Proposal) -> Electorate:
         agents = [seat for seat in agents if not _has_other_work(seat)]
 
     lacks_models = False
-    if hidden_nodes(state, proposal.node):
+    if hidden_nodes(state, proposal.answered_node):
         lacks_models = not is_advice and any(_is_model(seat) and is_asked(seat) for seat in agents)
         # An agent that votes by hand may be an assistant, and so a model too.
         agents = [seat for seat in agents if is_asked(seat) and not _is_model(seat)]
@@ -83,7 +83,7 @@ def electorate_of_answer(state: RunState, proposal: Proposal) -> Electorate:
         electorate,
         seats=tuple(sorted((*people, *agents), key=lambda seat: seat.id)),
         cost=Fraction(0),  # its result is there already
-        touches=(proposal.node,),
+        touches=(proposal.answered_node,),
         answer_number=answer_in(proposal).number,
         lacks_models=lacks_models,
     )
@@ -128,10 +128,14 @@ def follow_nodes(step: Step) -> None:
             end(step, ev.ProposalSuperseded, proposal.id, why, LAB)
             continue
         # The node has new inputs, or has lost its attempt. The code still fits the question, so no model is asked.
-        record = step.state.nodes[proposal.node]
+        record = step.state.nodes[proposal.answered_node]
         if record.state is NodeState.READY and not record.submitted:
             step.emit(
-                ev.NodeSuspended, node=proposal.node, version=step.state.version, waits_for=proposal.id, saved=None
+                ev.NodeSuspended,
+                node=proposal.answered_node,
+                version=step.state.version,
+                waits_for=proposal.id,
+                saved=None,
             )
 
 
@@ -140,7 +144,7 @@ def _open_answers(state: RunState) -> list[Proposal]:
 
 
 def _why_outdated(state: RunState, proposal: Proposal) -> str:
-    name = proposal.node
+    name = proposal.answered_node
     if name not in state.dag:
         return f"{name} was removed"
     entry, record = state.dag.entries[name], state.nodes[name]

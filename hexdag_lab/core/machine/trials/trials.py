@@ -195,7 +195,7 @@ def inputs_of(state: RunState, name: str) -> tuple[tuple[str, int, str], ...]:
 
 def record_answer_result(step: Step, proposal: Proposal, tried: Tried) -> None:
     """Record the result that came with an answer as its trial. So voters see it, and a yes keeps it."""
-    name = proposal.node
+    name = proposal.answered_node
     answer = proposal.changeset.new_specs[name].answer
     then = state_if_applied(step.state, proposal.id, WHOLE_PROPOSAL)
     # An input may have changed while the proposal was on its way.

@@ -3,7 +3,3 @@
 Begin with `weights`, which has the majorities. A policy's `evaluate` is pure and uses exact fractions. It must handle a
 vote without voters, one in which all abstain, and weights of 0.
 """
-
-from hexdag_lab.core.base.lazy_modules import load_on_use
-
-load_on_use(__name__)
