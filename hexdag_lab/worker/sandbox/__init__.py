@@ -5,7 +5,7 @@ The server (`server`) forks a `child`, enforces its `limits`, and never sees a t
 `landlock` and `seccomp` to the files of `access` before it loads any code. It works in a `stand_in` for the project,
 and its `observer` logs what it asks for in vain, from which the worker makes `denials`.
 
-Begin with `attempt`.
+Begin with `attempt`. The code of an agent that computes uses the same parts through `scratch`.
 """
 
 from hexdag_lab.core.base.lazy_modules import load_on_use

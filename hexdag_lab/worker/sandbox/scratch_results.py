@@ -14,7 +14,7 @@ from __future__ import annotations
 
 import sys
 from collections import deque
-from collections.abc import Mapping, MappingView
+from collections.abc import ItemsView, KeysView, Mapping, ValuesView
 from contextlib import suppress
 from dataclasses import fields, is_dataclass
 from datetime import UTC, datetime, timezone
@@ -80,7 +80,7 @@ class _Converter:
             return self._key(value, depth)
         if isinstance(value, tuple):
             return tuple(self.convert(item, depth + 1) for item in value)
-        if isinstance(value, list | deque | MappingView):
+        if isinstance(value, list | deque | KeysView | ValuesView | ItemsView):
             return [self.convert(item, depth + 1) for item in value]
         if isinstance(value, np.ndarray):
             return self._array(value, depth)

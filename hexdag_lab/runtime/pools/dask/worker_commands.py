@@ -118,8 +118,12 @@ class WorkerCommands:
 
     async def ask_for_sandboxes(self) -> None:
         """Add the workers that have joined since to `obstacles`."""
-        if addresses := [address for address in self._table.workers if address not in self.obstacles]:
-            self.obstacles |= await self._tell(confine.obstacle, addresses)
+        addresses = [address for address in self._table.workers if address not in self.obstacles]
+        # The check starts a process, which must not stop a worker's heartbeats. Each worker is asked on its own, so
+        # that the answers of the others count if one is too slow.
+        check = partial(asyncio.to_thread, confine.obstacle)
+        for answer in await asyncio.gather(*(self._tell(check, [address]) for address in addresses)):
+            self.obstacles |= answer
 
     async def drain(self, worker: str, look: Callable[[], Awaitable[None]]) -> None:
         """Stop a worker after its running tasks. `look` updates the worker table. Raises `Refused`."""

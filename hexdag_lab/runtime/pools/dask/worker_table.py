@@ -165,10 +165,10 @@ class WorkerTable:
         return {address: row.id for address, row in large.items() if row.state is not WorkerState.FAILED}
 
     def with_sandbox(self, task: Task, obstacles: Mapping[str, str]) -> dict[str, str]:
-        """The workers that have a sandbox and can run a task, as address -> id; empty if all have one, or none."""
+        """The workers for a task, as address -> id, without those that lack a sandbox; empty if none does, or all."""
         if not any(obstacles.get(address) for address in self.workers):
             return {}
-        rows = {address: row for address, row in self.workers.items() if obstacles.get(address) == ""}
+        rows = {address: row for address, row in self.workers.items() if not obstacles.get(address)}
         rows = {address: row for address, row in rows.items() if row.state is not WorkerState.FAILED}
         return {address: row.id for address, row in rows.items() if task.requires <= set(row.capabilities)}
 
