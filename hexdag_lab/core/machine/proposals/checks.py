@@ -165,6 +165,9 @@ def _agent_checks(state: RunState, rebased: Changeset) -> list[Check]:
     """Return a failed check for each new node whose agent is not a member of the run, or cannot take the task."""
     failures = []
     for name, spec in rebased.new_specs.items():
+        old = state.dag.nodes.get(name)
+        if old is not None and old.answer is not None and spec.answer and spec.with_answer(old.answer) == old:
+            continue  # only its answer changes, whose code runs without its agent
         if spec.agent is not None and spec.agent not in state.seats:
             text = f"{name} is assigned to {spec.agent!r}, which is not a member of this run"
             failures.append(Check("agent", False, text, name, "add the agent"))
