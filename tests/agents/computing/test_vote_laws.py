@@ -41,10 +41,10 @@ def with_answer(run, **changes):
 
 
 @pytest.mark.parametrize("lab_options", [{"policy": hx.Majority()}])
-def test_no_ordinary_change_of_an_agent_brings_other_code_or_another_sandbox(answered):
+def test_no_ordinary_change_of_an_agent_brings_another_answer_or_sandbox(answered):
     copy = hx.Changeset.on(answered.dag).add_node(answered.dag.nodes["answer"].but(name="copy"))
     changes = [
-        with_answer(answered, source=OTHER_CODE),
+        with_answer(answered, source=OTHER_CODE, sandbox=None),
         with_answer(answered, sandbox=None),
         with_answer(answered, sandbox=FrozenDict({"network": True})),
         copy,
@@ -55,6 +55,13 @@ def test_no_ordinary_change_of_an_agent_brings_other_code_or_another_sandbox(ans
             assert proposal.state == "REJECTED"
             assert "answer" in [check.rule for check in proposal.checks if not check.ok]
     assert answered.state.version == 2
+
+
+@pytest.mark.parametrize("lab_options", [{"policy": hx.Majority()}])
+def test_an_agents_edit_of_the_code_waits_for_a_person(answered):
+    proposal = answered.propose(with_answer(answered, source=OTHER_CODE), by="scout")
+    assert [waiting.id for waiting in answered.wait_for_inbox(120)] == [proposal.id]
+    assert (answered.state.proposals[proposal.id].electorate.risky, answered.state.version) == (("answer",), 2)
 
 
 def test_a_command_cannot_pass_for_the_answer_of_a_worker(lab, answered):

@@ -46,13 +46,15 @@ def is_answer(state: RunState, message: ms.Propose) -> bool:
 def foreign_answer_checks(state: RunState, proposal: Proposal) -> list[Check]:
     """Return a failed check for each answer in an agent's ordinary change that its node has never had.
 
-    Nobody has seen the result of such code, and it could bring its own sandbox, or none."""
+    Nobody has seen the result of such code, and it could bring its own sandbox, or none. An edit of the code alone
+    keeps the node's sandbox, and needs a person like any code that an agent sends as text."""
     failures = []
     for name, spec in sorted(proposal.changeset.new_specs.items()):
         if spec.answer is None:
             continue
         earlier_specs = (version.dag.nodes[name] for version in reversed(state.versions) if name in version.dag)
-        if all(earlier.answer != spec.answer for earlier in earlier_specs):
+        earlier_answers = (earlier.answer for earlier in earlier_specs if earlier.answer is not None)
+        if all(earlier.with_source(spec.answer.source) != spec.answer for earlier in earlier_answers):
             text = f"{name} can get an answer only from its own agent, in that agent's sandbox"
             failures.append(Check("answer", False, text, name, "propose the task without an answer"))
     return failures
