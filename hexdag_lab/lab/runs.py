@@ -12,6 +12,7 @@ from hexdag_lab.core.base.encoding import composed
 from hexdag_lab.core.base.errors import Refused, SchemaError
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.wording import first_few
+from hexdag_lab.core.dag.answer_places import misplaced_node
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.notes import NodeNote
@@ -99,6 +100,10 @@ def start(
         warn_of_repeats(connection, dag, inputs)
     keep_app_globals()
     seat_guests(connection)
+    seats = seats_of(connection)
+    analysts = {seat.id for seat in seats if seat.computes}
+    if (refusal := misplaced_node(dag.nodes.values(), analysts, is_queue=queue is not None)) is not None:
+        raise refusal
     with suppress(SchemaError):  # only invited assistants need it, and `invite` warns
         share_catalog(connection)
     tool_vote = ToolVote.of(tool_policy, policy)
@@ -113,7 +118,7 @@ def start(
             dag=dag,
             inputs=inputs,
             policy=policy,
-            seats=seats_of(connection),
+            seats=seats,
             owner=connection.owner.id,
             by=connection.owner.id,
             schedule=schedule,
