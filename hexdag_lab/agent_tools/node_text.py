@@ -41,7 +41,7 @@ def node_text(run: Run | AssistantView, name: str, parts: Sequence[NodePart] = (
     wanted = list(dict.fromkeys(parts or BRIEF))
     answer = None if name in seen.hidden else answer_of_node(view.state, name)
     if answer is not None and "result" in wanted:
-        told.append(f"words: {words_text(answer, left // 3, rows=seen.values)}")
+        told.append(f"words: {words_text(answer, left // 3, rows=seen.values) or 'nothing'}")
         left = max(0, left - tokens_of(told[-1]))
         if answer.code and not parts:
             wanted.append("source")

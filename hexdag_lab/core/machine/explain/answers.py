@@ -67,6 +67,8 @@ def answer_of_node(state: RunState, name: str) -> ShownAnswer | None:
     remarks = [*shown.remarks, *_doubts(spec.answer)]
     if _is_unreviewed(state, name):
         remarks.append(NOT_REVIEWED)
+    if rec.state is not NodeState.SUCCEEDED:  # words without their result would mislead, and nothing can be explained
+        return shown._replace(words="", remarks=tuple(remarks))
     return shown._replace(stale=why_words_are_stale(state, name), remarks=tuple(remarks))
 
 
