@@ -272,7 +272,8 @@ class Toolbox:
         for version in found.versions:
             proposal = version.proposal or ""
             by = made_by(version.by, proposals.get(proposal))
-            reason = framed(version.reason, by, SHORT)
+            quotes_data = proposal in proposals and proposals[proposal].is_answer and not self.sees_rows
+            reason = framed("" if quotes_data else version.reason, by, SHORT)
             told.append({"version": version.number, "by": by, "reason": reason, "proposal": proposal})
         return {"run": found.id, "latest": len(told), "versions": told}
 

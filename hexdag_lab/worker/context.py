@@ -21,6 +21,7 @@ from hexdag_lab.core.base.codec import record
 from hexdag_lab.core.base.errors import DagError, HexdagError, NoRetry, SchemaError
 from hexdag_lab.core.base.field_types import brief, builtin, checked_as, encodable
 from hexdag_lab.core.base.limits import long_reason
+from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.titles import as_title
 from hexdag_lab.core.dag.answer import Answer
 from hexdag_lab.core.dag.changeset import Changeset, NodeChange
@@ -331,7 +332,10 @@ class RunContext:
         if decided is None:
             spec = self.dag.nodes[task.node].but(answer=answer)
             change = Changeset.on(self.dag).replace_node(task.node, spec, running="restart")
-            message = Propose(time.time(), id_, change, task.proposer, answer.words, cause=task.node, node=task.node)
+            # Histories and commit messages repeat a reason, and the words quote the result.
+            is_hidden = any(self.dag.nodes[name].hides_result for name in (task.node, *self.dag.above(task.node)))
+            reason = "" if is_hidden else masked_words(answer.words)
+            message = Propose(time.time(), id_, change, task.proposer, reason, cause=task.node, node=task.node)
             self._send(replace(message, portable=portable_digest(change), title=as_title(title), tried=tried))
         return Proposed(id_, decided)
 

@@ -105,6 +105,7 @@ def test_no_screen_has_the_words_or_the_result_of_a_hidden_answer(lab, serve, st
     run.wait(120)
     texts += [str(panel_of(run)), printed(store, "result", run.id, "answer"), str(tools.node("answer"))]
 
+    assert "South" not in str(run.versions[-1].reason)
     for text in texts:
         assert "step_8" in text
         assert "South" not in text
@@ -122,7 +123,7 @@ def test_an_answered_node_shows_its_words_and_marks_them_after_new_data(lab, ser
         "stale": "",
         "remarks": (NOT_REVIEWED,),
     }
-    assert not any(word in "\n".join(run.story("answer")) for word in ("restart", "trial", "~1 node"))
+    assert not any(word in "\n".join(run.story("answer")) for word in ("restart", "trial", "tried", "~1 node"))
 
     run.set_params("sales", {"extra": 1})
     run.wait(120)
@@ -131,7 +132,8 @@ def test_an_answered_node_shows_its_words_and_marks_them_after_new_data(lab, ser
     for_assistant = Toolbox(lab, "assistant", rows=True).node("answer")["text"]
     for text in (printed(store, "result", run.id, "answer"), for_assistant):
         assert all(part in text for part in (WORDS, "earlier data", "4322", "def answer(sales):"))
-    assert "South" not in Toolbox(lab, "assistant").node("answer")["text"]
+    without_rows = Toolbox(lab, "assistant")
+    assert "South" not in str([without_rows.node("answer"), without_rows.versions()])
 
 
 def test_words_alone_are_not_computed(lab, serve):

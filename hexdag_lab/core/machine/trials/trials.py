@@ -170,6 +170,8 @@ def _results(then: RunState, trial: Trial, sampled: bool = False) -> list[ev.Nod
             assert tried.result is not None
             made = Made(then.run, name, then.version, tried.seconds, tried.result, tried.preview)
             why = f"tried by {trial.by} before the vote"
+            if then.dag.nodes[name].answer is not None:
+                why = "keeps the result that its code gave before the vote"
             event = ev.NodeReused(then.seq + 1, then.at, name, then.version, made, why, tried.files, tried.output)
             found.append(event)
             then = evolve(then, event)

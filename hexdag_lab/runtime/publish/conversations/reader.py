@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Callable
 from dataclasses import replace
 from functools import cache, partial
@@ -34,6 +35,8 @@ from .transcript import Transcript
 MAX_RESULT = 2_000_000  #: bytes of a tool's result that are read
 NO_CONTENT = CallContent(ModelAnswer())
 DRY_RUN = "No action has run in this trial. Their results come from dry_run=."
+
+_FRAME = re.compile(r'<untrusted from="\w+">\n?|\n?</untrusted>')  # it is for the model, and only hinders a person
 
 
 class ConversationReader:
@@ -225,4 +228,4 @@ def result_text(value: Any) -> str:
 def _output_of(step: RecordedStep, value: Any) -> Any:
     """Return a tool's result. That of a try in the sandbox is the lab's own record, whose text is the output."""
     is_try = step.name == "python" and isinstance(value, dict) and {"text", "pictures"} <= value.keys()
-    return value["text"] if is_try else value
+    return _FRAME.sub("", str(value["text"])) if is_try else value
