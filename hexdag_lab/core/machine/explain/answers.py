@@ -49,7 +49,7 @@ class ShownAnswer(NamedTuple):
 
 def proposed_answer(state: RunState, proposal: Proposal) -> ShownAnswer | None:
     """Return the answer that a proposal is; None for any other proposal. Its doubts are in `answer_alert`."""
-    spec = proposal.changeset.new_specs.get(proposal.node) if proposal.is_answer else None
+    spec = proposal.changeset.new_specs.get(proposal.node or "") if proposal.is_answer else None
     if spec is None or spec.answer is None:
         return None
     return _shown(state.versions[proposal.base - 1].dag, spec, spec.answer)
@@ -98,7 +98,7 @@ def _doubts(answer: Answer) -> list[str]:
 
 
 def answer_alert(state: RunState, proposal: Proposal) -> Alert | None:
-    spec = proposal.changeset.new_specs.get(proposal.node) if proposal.is_answer else None
+    spec = proposal.changeset.new_specs.get(proposal.node or "") if proposal.is_answer else None
     doubts = [] if spec is None or spec.answer is None else _doubts(spec.answer)
     if not doubts:
         return None
