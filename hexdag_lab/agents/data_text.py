@@ -29,7 +29,8 @@ FIRST_ROWS = 3  #: that are described of a table or a list
 MAX_ROWS = 50  #: that are shown of a table, a list or a dict in a result
 LAST_ROWS = 10  #: of those, if a table has more
 
-_Collection = list | tuple | set | frozenset
+_CONTAINERS = (dict, list, tuple, set, frozenset)
+_Container = dict[Any, Any] | list[Any] | tuple[Any, ...] | set[Any] | frozenset[Any]
 
 
 def describe_inputs(values: Mapping[str, Any]) -> str:
@@ -71,7 +72,7 @@ def _description(value: Any, depth: int) -> str:
         return "\n".join(_table_description(table))
     if is_table(value):
         return array_summary(value) or _outline(value)
-    if isinstance(value, dict | _Collection):
+    if isinstance(value, _CONTAINERS):
         return _collection_description(value, depth)
     if (picture := ShownPicture.of(value)) is not None:
         return f"{kind} [picture {picture.id}]"
@@ -102,7 +103,7 @@ def _outline(table: Any) -> str:
     return f"{library} {type(table).__name__} of shape {getattr(table, 'shape', '?')}: {shortened(columns, MAX_NAMES)}"
 
 
-def _collection_description(items: dict[Any, Any] | _Collection, depth: int) -> str:
+def _collection_description(items: _Container, depth: int) -> str:
     heading = f"{type(items).__name__} of {counted(len(items), 'item')}"
     if depth == MAX_DEPTH:
         return heading
@@ -127,7 +128,7 @@ def _shown(value: Any, depth: int) -> str:
         return _shown_table(table)
     if is_table(value):
         return _shown_array(value, depth)
-    if not isinstance(value, dict | _Collection):
+    if not isinstance(value, _CONTAINERS):
         return cut(repr(value))
     if depth == MAX_DEPTH:
         return _description(value, depth)
@@ -161,7 +162,7 @@ def _shown_array(array: Any, depth: int) -> str:
     return _description(array, depth)
 
 
-def _bracketed(items: dict[Any, Any] | _Collection, parts: list[str]) -> str:
+def _bracketed(items: _Container, parts: list[str]) -> str:
     opening, closing = "[]" if isinstance(items, list) else "()" if isinstance(items, tuple) else "{}"
     if any("\n" in part for part in parts):
         return "\n".join([opening, *parts, closing])

@@ -49,7 +49,8 @@ def table_of(value: Any) -> Table | None:
     """Return a DataFrame or a Series of pandas or Polars as a `Table`; None for any other value."""
     for library, reader in (("pandas", _PandasTable), ("polars", _PolarsTable)):
         module = sys.modules.get(library)
-        if isinstance(value, (getattr(module, "DataFrame", ()), getattr(module, "Series", ()))):
+        kinds: Any = (getattr(module, "DataFrame", ()), getattr(module, "Series", ()))
+        if isinstance(value, kinds):
             frame = value.to_frame() if len(value.shape) == 1 else value
             return reader(f"{library} {type(value).__name__}", frame)
     return None
