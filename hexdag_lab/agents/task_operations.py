@@ -23,6 +23,11 @@ HOW_TO_ADD_TASKS = """How to add tasks: write one step for each, and make them d
   full sentences.
 - The agent gets the goal, its task, and what you name in "after", and nothing else. "after" takes nodes, for their
   results, and inputs of the run, which the agent gets whole. Tasks that do not wait for each other run at once."""
+COMPUTES = (
+    "It runs Python on whole tables of any size, so leave all numbers to it, and give large tables to no other agent. "
+    'Name in "after" each input and node that its task needs. It returns numbers, tables or charts, which later tasks '
+    "get with its explanation."
+)
 # For small models. It is a real plan, because they copy placeholders such as "WHAT TO DO" into their tasks.
 EXAMPLE_PLAN = """
 An example for another goal, "Plan a trip to Rome", with the agents concierge and guide:
@@ -72,6 +77,9 @@ def takers_text(operations: Iterable[Operation], seats: Mapping[str, Seat]) -> s
 
 
 def _tools_text(seat: Seat) -> str:
+    if seat.computes:
+        tools = f" Its other tools: {without_tags(first_few(seat.tools, MAX_TOOLS))}." if seat.tools else ""
+        return f" ({COMPUTES}{tools})"
     if seat.tools is None:
         return ""
     if not seat.tools:

@@ -10,6 +10,7 @@ from typing import Any
 from hexdag_lab.core.base.wording import listed
 from hexdag_lab.core.runs.agent_calls import Call, CallOutcome
 from hexdag_lab.model_calls.prices import context_window
+from hexdag_lab.serialization.data_values import leaves_of
 
 from .model_config import ContextFull, Mind, NoAnswer
 from .prompt_context import framed, framed_whole
@@ -22,6 +23,8 @@ CHARACTERS_PER_TOKEN = 4
 MAX_NAMED = 3  #: inputs in an error
 LONGER_CONTEXT = "use a model with a longer context, which on your own server is a setting"
 _FIX = "use a model with a longer context, or pass on less, for example through a node that splits or shortens it"
+
+_LET_IT_COMPUTE = ". An agent with python=True computes on a table of any size, in place of reading it"
 
 
 class WholeInputs:
@@ -47,9 +50,9 @@ class WholeInputs:
         for name, value in self._values.items():
             try:
                 self._texts[name] = _written(name, value, with_pictures=self._has_reader)
-            except ContextFull:
+            except ContextFull as error:
                 if reader is None or not _has_shape(value):
-                    raise
+                    raise ContextFull(error.outcome, f"{error}{self._advice_on_tables()}") from None
                 self._abridge(name, "pass on less, through a node that shortens it")
         if reader is not None and self._size() > MAX_UNASKED:
             self._fit(reader)
@@ -70,7 +73,12 @@ class WholeInputs:
     def _abridge(self, name: str, fix: str) -> None:
         value = self._values[name]
         self._texts[name] = WholeText(f"Only a part of it is shown. Its shape is {value.shape}.\n{value}")
-        self.abridged.append(f"{name} is too large for a prompt, so the model sees it only as it prints; {fix}")
+        problem = f"{name} is too large for a prompt, so the model sees it only as it prints"
+        self.abridged.append(f"{problem}; {fix}{self._advice_on_tables()}")
+
+    def _advice_on_tables(self) -> str:
+        has_table = self._has_reader and any(map(_has_shape, leaves_of(self._values)))
+        return _LET_IT_COMPUTE if has_table else ""
 
     @property
     def text(self) -> str:
@@ -126,7 +134,8 @@ class WholeInputs:
             if not may_be_length or not long_ones:
                 raise
             cause = error.cause if isinstance(error, ContextFull) else str(error)
-            raise type(error)(error.outcome, f"{cause}. The prompt has all of {long_ones}: {_FIX}") from None
+            fix = _FIX + self._advice_on_tables()
+            raise type(error)(error.outcome, f"{cause}. The prompt has all of {long_ones}: {fix}") from None
 
     def _long_ones(self) -> str:
         """Return the longest values with their sizes; empty if all of them together are short."""
