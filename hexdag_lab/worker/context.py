@@ -20,6 +20,7 @@ from typing import Any, NoReturn
 from hexdag_lab.core.base.codec import record
 from hexdag_lab.core.base.errors import DagError, HexdagError, NoRetry, SchemaError
 from hexdag_lab.core.base.field_types import brief, builtin, checked_as, encodable
+from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.limits import long_reason
 from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.titles import as_title
@@ -326,7 +327,10 @@ class RunContext:
         if task.computation is not None and task.computation.is_hidden:  # the description has rows
             answer = replace(answer, inputs_text="")
         # A later attempt that replays the conversation finds the same proposal.
-        content = sha256(f"{task.sees}".encode() + answer.identity()).hexdigest()[:10]
+        # An upstream's result may get its digest in between, so only its fence counts.
+        marks = {name: ("" if fence else digest, fence) for name, (digest, fence) in answer.inputs.items()}
+        identity = replace(answer, inputs=FrozenDict(marks)).identity()
+        content = sha256(f"{task.sees}".encode() + identity).hexdigest()[:10]
         id_ = self._earlier.proposal_id(_key(f"{answer.number}-{content}"))
         decided = (task.decisions or {}).get(id_)
         if decided is None:
