@@ -145,7 +145,11 @@ def test_the_skipped_call_stays_skipped_through_many_notes(lab, serve, desk):
 
 
 def test_a_task_that_fails_in_each_replay_of_its_answer_still_reads_its_note(lab, serve, desk):
-    @hx.tool(approve=True)
+    def needs_vote(text):
+        desk.wait_for("pay")  # an error that came sooner would keep the payment from beginning
+        return True
+
+    @hx.tool(approve=needs_vote)
     def publish(text: str) -> str:
         return text
 
