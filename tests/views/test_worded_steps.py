@@ -12,6 +12,7 @@ from rich.console import Console
 
 import hexdag_lab as hx
 from hexdag_lab.lab.pull import file_diff
+from hexdag_lab.views.model import shown_diff
 from hexdag_lab.views.model.decision import decision
 from hexdag_lab.views.model.review import review_data
 from hexdag_lab.views.model.shown_diff import between, review
@@ -246,7 +247,9 @@ def test_the_card_of_a_known_step_parses_no_more_after_many_nodes(team_lab, monk
     assert parses_after(2) >= parses_after(22) < 10
 
 
-def test_cards_with_new_code_share_the_first_merge_of_their_version(run, monkeypatch):
+@pytest.mark.parametrize("free_places", [100, 1], ids=["with room", "nearly full"])
+def test_cards_with_new_code_share_the_first_merge_of_their_version(run, monkeypatch, free_places):
+    monkeypatch.setattr(shown_diff, "_kept", dict.fromkeys(range(shown_diff.MOST_KEPT - free_places), "another diff"))
     merges, merge = [], file_diff.merge
     monkeypatch.setattr(file_diff, "merge", lambda *args: merges.append(1) or merge(*args))
     for number in range(3):

@@ -135,7 +135,7 @@ def _once(key: Hashable, compute: Callable[[], Any]) -> Any:
     with _computing:  # pages that open meanwhile wait for this diff, and do not slow it down with their own
         if (found := _kept.get(key)) is None:
             if len(_kept) >= MOST_KEPT:
-                _kept.clear()
+                del _kept[next(iter(_kept))]  # only the oldest, since one card asks for its diff several times
             found = _kept[key] = compute()
     return found
 
