@@ -17,6 +17,7 @@ from rich.live import Live
 from rich.text import Text
 
 from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.explain.needed import needed_for
 from hexdag_lab.core.machine.explain.story import seen_by, sentence
@@ -236,7 +237,7 @@ def _lines(run: Run, console: Console, watch: LeaderWatch, seen: int) -> None:
 
 
 def _line(event: ev.AnyEvent, state: RunState) -> str:
-    reason = wording.clean(event.proposal.reason, 120) if isinstance(event, ev.ProposalMade) else ""
+    reason = wording.clean(masked_words(event.proposal.reason), 120) if isinstance(event, ev.ProposalMade) else ""
     return sentence(seen_by(event, "", state), proposals=state.proposals) + (f', "{reason}"' if reason else "")
 
 

@@ -207,7 +207,8 @@ class Run:
     @property
     def versions(self) -> tuple[Version, ...]:
         """The versions of the graph, first to last."""
-        return self.view.versions
+        # The reason of a note is its text, in which 0.10 has left the values of variables.
+        return tuple(version._replace(reason=masked_words(version.reason)) for version in self.view.versions)
 
     @property
     def proposals(self) -> dict[str, proposal_api.ProposalHandle]:

@@ -12,9 +12,11 @@ import hexdag_lab as hx
 from hexdag_lab.agent_tools.toolbox import Toolbox
 from hexdag_lab.agents.recordings import NotRecorded, Tape
 from hexdag_lab.cli.main import main
+from hexdag_lab.lab.notes import with_note
 from hexdag_lab.testing.endpoint import ScriptedEndpoint
 from hexdag_lab.views.render import terminal
 from hexdag_lab.views.render.proposal import card_pictures
+from hexdag_lab.views.web.api import state_of
 from tests.tools.desk import ME, PATIENCE, until
 from tests.views.screens import Screen
 
@@ -58,6 +60,7 @@ def texts_for_people(lab, run, node, proposals, folder):
     yield "code", str(run.code())
     yield "diff", str(run.diff(1, run.state.version))
     yield "versions", repr(run.versions)
+    yield "HTTP API", str([state_of(lab, person) for person in (ME, "sam")])
     yield "graph", str(run.dag._repr_mimebundle_())
     console = Console(width=200, record=True, quiet=False, file=(folder / "screen").open("w"))
     console.print(terminal.run(run.state, 200, 80))
@@ -92,10 +95,15 @@ def printed_by_commands(store, run, node, capsys):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", KEYS)
-@pytest.mark.parametrize("place", ["note", "task", "task without a title", "goal"])
+@pytest.mark.parametrize("place", ["note", "note of 0.10", "task", "task without a title", "goal"])
 def test_only_the_agent_at_work_reads_a_key(lab, lab_options, tmp_path, capsys, place, kind):
     def words(where):
         return f"Log in with {KEYS[kind]} first" if place.startswith(where) else "Log in first"
+
+    def send_note(node, text):
+        if place == "note of 0.10":  # that release left the value of a variable in the proposal's reason
+            return run.propose(with_note(run.dag, node, text), reason=text)
+        return run.steer(node, text)
 
     with ScriptedEndpoint("9,000 euros") as worker, ScriptedEndpoint(YES) as voter:
         lab.add_agent(hx.HumanAgent("sam"))
@@ -108,10 +116,10 @@ def test_only_the_agent_at_work_reads_a_key(lab, lab_options, tmp_path, capsys, 
         plan = run.propose(run.dag.add_node(task))
         plan.vote("sam", "approve")
         run.wait(PATIENCE)
-        note = run.steer(task.name, words("note"))
+        note = send_note(task.name, words("note"))
         note.vote("sam", "approve")
         run.wait(PATIENCE)
-        open_note = run.steer(task.name, f"{words('note')}, please")
+        open_note = send_note(task.name, f"{words('note')}, please")
         open_edit = run.set_params(task.name, {"task": f"{words('task')}, please"})
         run.wait_for_inbox(PATIENCE)
 

@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.wording import listed
 from hexdag_lab.core.dag.cells import CELLS, is_notebook
 from hexdag_lab.core.dag.code.secrets import masked_code
@@ -299,7 +300,7 @@ def _paragraph(state: RunState, version: Version) -> list[str]:
     proposal = state.proposals.get(version.proposal or "")
     what = f"{change_in_words(state, proposal)} ({proposal.id})" if proposal else f"the graph of run {state.run}"
     approvers = ", ".join(_approvers(state, version))
-    lines = [f"v{version.number}: {what}", f"Reason: {version.reason}" if version.reason else ""]
+    lines = [f"v{version.number}: {what}", f"Reason: {masked_words(version.reason)}" if version.reason else ""]
     lines.append(
         f"Proposed by {', '.join(authors_of(state, version))}" + (f", approved by {approvers}" if approvers else "")
     )

@@ -6,6 +6,7 @@ from collections import Counter, defaultdict
 from collections.abc import Mapping
 from typing import NamedTuple
 
+from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.wording import counted
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
@@ -33,7 +34,8 @@ def versions(state: RunState) -> tuple[VersionRow, ...]:
         change = proposal.summary if proposal else counted(len(version.dag), "node")
         votes = _votes(proposal, state) if proposal else ""
         by = proposal.byline if proposal else version.by
-        rows.append(VersionRow(version.number, clean(by, 80), change, clean(version.reason, 80), votes))
+        reason = clean(masked_words(version.reason), 80)
+        rows.append(VersionRow(version.number, clean(by, 80), change, reason, votes))
     return tuple(rows)
 
 
@@ -85,7 +87,7 @@ def unapplied(state: RunState) -> tuple[UnappliedRow, ...]:
             p.id,
             clean(p.byline, 80),
             p.summary,
-            clean(p.reason, 80),
+            clean(masked_words(p.reason), 80),
             _votes(p, state),
             p.state.value,
             clean(p.why, 120),

@@ -5,6 +5,7 @@ from __future__ import annotations
 import shlex
 
 from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.wording import counted, shortened
 from hexdag_lab.core.evidence.change_outcome import MIN_CASES, MIN_EARLIER, ChangeOutcome, Forecast
 from hexdag_lab.core.machine.queues.watches import outcome_of, revert_target
@@ -63,7 +64,7 @@ def revert_advice(state: RunState, outcome: ChangeOutcome) -> list[str]:
 def version_label(state: RunState, version: Version) -> str:
     """Return why a version was made. A cell gives all its changes the same reason, so those get their titles."""
     proposal = state.proposals.get(version.proposal or "") if version.reason.startswith(AS_IN) else None
-    return title_of(state, proposal) if proposal is not None and proposal.follows else version.reason
+    return title_of(state, proposal) if proposal is not None and proposal.follows else masked_words(version.reason)
 
 
 def _title(state: RunState, number: int) -> str:
