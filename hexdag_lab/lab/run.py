@@ -93,6 +93,7 @@ from .connection.owner_names import namespaces_of
 from .corrected_keys import with_corrected_keys, with_held_code
 from .inputs import checked_place, inputs_of
 from .kernel import in_cell, public_names
+from .late_hiding import warn_of_late_hiding
 from .notebook.live_graph import REPEAT_AT_ONCE, LiveGraph, check_other_followers, live_graph_of
 from .queues import refusals as queue_refusals
 from .reloading import reload_change
@@ -680,6 +681,7 @@ class Run:
         if (spec := spec_of(fn)).name in change.changed:
             for remark in dead_defaults(state.dag.nodes[spec.name], spec):
                 warnings.warn(remark, stacklevel=2)
+        warn_of_late_hiding(state, [spec])
         if change.nodes or change.edges:
             return self.propose(
                 change,
