@@ -96,6 +96,7 @@ from .connection.owner_names import namespaces_of
 from .corrected_keys import with_corrected_keys, with_held_code
 from .inputs import checked_place, inputs_of
 from .kernel import in_cell, public_names
+from .late_hiding import warn_of_late_hiding
 from .notebook.live_graph import REPEAT_AT_ONCE, LiveGraph, check_other_followers, live_graph_of
 from .queues import refusals as queue_refusals
 from .reloading import reload_change
@@ -210,7 +211,8 @@ class Run:
     @property
     def versions(self) -> tuple[Version, ...]:
         """The versions of the graph, first to last."""
-        return self.view.versions
+        # The reason of a note is its text, in which 0.10 has left the values of variables.
+        return tuple(version._replace(reason=masked_words(version.reason)) for version in self.view.versions)
 
     @property
     def proposals(self) -> dict[str, proposal_api.ProposalHandle]:
@@ -711,6 +713,7 @@ class Run:
         if (spec := spec_of(fn)).name in change.changed:
             for remark in dead_defaults(state.dag.nodes[spec.name], spec):
                 warnings.warn(remark, stacklevel=2)
+        warn_of_late_hiding(state, [spec])
         if change.nodes or change.edges:
             return self.propose(
                 change,
