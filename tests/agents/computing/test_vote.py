@@ -1,6 +1,7 @@
 """The vote on an answer in a real lab: what voters see, who is asked, and what follows from a no."""
 
 import json
+import re
 
 import pytest
 
@@ -198,15 +199,15 @@ def test_a_persons_rejection_fails_the_task_with_the_reason_and_a_note_asks_agai
 
 def test_many_answers_at_once_count_against_no_cap(lab, serve):
     def script(prompt):
-        name = prompt.partition("The question: ")[2].split()[0]
-        return "Done." if "The lab has called" in prompt else python(f"def {name}(sales):\n    return len(sales)")
+        name = re.search(r"count_\d", prompt)[0]
+        return "Done." if "3333" in prompt else python(f"def {name}(sales):\n    return len(sales) * 1111")
 
     caps = hx.Caps(proposals=1, depth=0, cost=0)
     lab.add_agent(hx.LLMAgent("analyst", model="scripted", url=serve(script).url, python=True, caps=caps))
     lab.add_agent(voter("critic", hx.Ballot("reject", "think again"), True))
     tasks = [hx.task("analyst", f"count_{number}", name=f"count_{number}").after("sales") for number in range(4)]
     run = lab.start(hx.Dag.of(sales, *tasks))
-    assert [results_of(run)[task.name] for task in tasks] == [3] * 4
+    assert [results_of(run)[task.name] for task in tasks] == [3333] * 4
     assert sorted(proposal.state for proposal in answers_of(run)) == ["APPLIED"] * 4 + ["REJECTED"] * 4
 
 
