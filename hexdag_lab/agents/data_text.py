@@ -41,7 +41,7 @@ def describe_inputs(values: Mapping[str, Any]) -> str:
 
 def value_text(value: Any) -> str:
     """Return a result as text. Of a long one it has a part, and says so."""
-    text = value if isinstance(value, str) else _shown(value, 0)
+    text = value if isinstance(value, str) else _result_text(value, 0)
     return masked_text(cut(text))
 
 
@@ -123,19 +123,19 @@ def _collection_description(items: _Container, depth: int) -> str:
 # -- results
 
 
-def _shown(value: Any, depth: int) -> str:
+def _result_text(value: Any, depth: int) -> str:
     if (table := table_of(value)) is not None:
-        return _shown_table(table)
+        return _table_text(table)
     if is_table(value):
-        return _shown_array(value, depth)
+        return _array_text(value, depth)
     if not isinstance(value, _CONTAINERS):
         return cut(repr(value))
     if depth == MAX_DEPTH:
         return _description(value, depth)
     if isinstance(value, dict):
-        parts = [f"{key!r}: {_shown(item, depth + 1)}" for key, item in islice(value.items(), MAX_ROWS)]
+        parts = [f"{key!r}: {_result_text(item, depth + 1)}" for key, item in islice(value.items(), MAX_ROWS)]
     else:
-        parts = [_shown(item, depth + 1) for item in islice(value, MAX_ROWS)]
+        parts = [_result_text(item, depth + 1) for item in islice(value, MAX_ROWS)]
     # One long item must not push the numbers beside it out of the text.
     share = max(MAX_TEXT // max(1, sum(len(part) > MAX_SHORT for part in parts)) - MAX_SHORT, MAX_SHORT)
     parts = [cut(part, share) for part in parts]
@@ -144,7 +144,7 @@ def _shown(value: Any, depth: int) -> str:
     return _bracketed(value, parts)
 
 
-def _shown_table(table: Table) -> str:
+def _table_text(table: Table) -> str:
     heading = f"{table.kind}, {counted(table.height, 'row')}"
     if len(table.names) > MAX_COLUMNS:
         heading += f", cut to {MAX_COLUMNS} of its {len(table.names):,} columns"
@@ -156,9 +156,9 @@ def _shown_table(table: Table) -> str:
     return f"{heading}\n{first_rows}\n… {counted(table.height - MAX_ROWS, 'row')} cut …\n{last_rows}"
 
 
-def _shown_array(array: Any, depth: int) -> str:
+def _array_text(array: Any, depth: int) -> str:
     if hasattr(array, "tolist") and array.size <= MAX_ROWS * MAX_COLUMNS:
-        return _shown(array.tolist(), depth)
+        return _result_text(array.tolist(), depth)
     return _description(array, depth)
 
 
