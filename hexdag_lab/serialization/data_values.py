@@ -5,7 +5,8 @@ No library is imported for that: a table is known by the names of its classes.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+import re
+from collections.abc import Iterable, Iterator
 from datetime import date, time, timedelta
 from functools import lru_cache
 from numbers import Number
@@ -13,13 +14,16 @@ from pathlib import PurePath
 from typing import Any
 from uuid import UUID
 
-from hexdag_lab.core.base.secrets import HIDDEN
+from hexdag_lab.core.base.data_secrets import is_secret_field
+from hexdag_lab.core.base.secrets import HIDDEN, has_key_or_login, may_have_secret
 
 from .preview import preview_of
 from .preview_tables import TABLES, cell_of
 
 _BUILT_IN = frozenset({str, int, float, bool, bytes, type(None)})
 _SCALARS = (str, bytes, Number, date, time, timedelta, PurePath, UUID, range)
+CHUNK = 10_000  #: cells that are searched at once
+_TEXT_TYPE = re.compile(r"str|object|categor|enum|dictionary|^<U", re.IGNORECASE)
 
 
 @lru_cache(maxsize=256)
@@ -78,7 +82,49 @@ def columns_of(table: Any) -> list[tuple[str, str]]:
 
 
 def has_secret_cells(table: Any) -> bool:
-    """Whether the preview of a table masks a cell, by its look or by the name of its column."""
+    """Whether a cell is a secret, by its look or by the name of its column."""
     preview = preview_of(table)
     rows = preview.data["rows"] if preview.kind == "table" else ()
-    return any(HIDDEN in str(cell) for row in rows for cell in row)
+    if any(HIDDEN in str(cell) for row in rows for cell in row):
+        return True
+    # A preview has only a corner, and a task gets all cells.
+    return any(_has_secret(name, texts) for name, texts in _text_chunks(table))
+
+
+def _has_secret(column: str, texts: set[str]) -> bool:
+    if not may_have_secret("\n".join([column, *texts])):  # far quicker than a look at each
+        return False
+    return any(is_secret_field(column, text) or (may_have_secret(text) and has_key_or_login(text)) for text in texts)
+
+
+def _text_chunks(table: Any) -> Iterator[tuple[str, set[str]]]:
+    """Yield the texts in a table, a part of a column at a time, with the name of that column."""
+    for name, column in _named_columns(table):
+        if not _TEXT_TYPE.search(str(column.dtype if hasattr(column, "dtype") else column.type)):
+            continue
+        rows = getattr(column, "iloc", column)
+        for start in range(0, len(column), CHUNK):
+            yield str(name), {cell for cell in _as_list(rows[start : start + CHUNK]) if isinstance(cell, str)}
+
+
+def _named_columns(table: Any) -> Iterable[tuple[Any, Any]]:
+    """Return the columns with their names. Those of xarray may be lazy, and are left out."""
+    kind: type = type(table)
+    bases = _bases(kind)
+    if ("pandas", "DataFrame") in bases:
+        return list(table.items())
+    if ("polars", "DataFrame") in bases:
+        return zip(table.columns, table.get_columns(), strict=True)
+    if {("pyarrow", "Table"), ("pyarrow", "RecordBatch")} & bases:
+        return zip(table.schema.names, table.columns, strict=True)
+    if ("numpy", "ndarray") in bases:
+        fields = table.dtype.names
+        return [(name, table[name].ravel()) for name in fields] if fields else [("", table.ravel())]
+    if any(library == "xarray" for library, _ in bases):
+        return []
+    return [(getattr(table, "name", None) or "", table)]
+
+
+def _as_list(cells: Any) -> list[Any]:
+    method = next(name for name in ("to_pylist", "to_list", "tolist") if hasattr(cells, name))
+    return list(getattr(cells, method)())
