@@ -101,7 +101,9 @@ class Endpoint:
     def __post_init__(self) -> None:
         self._check_name()
         if self.key is not None and not _VARIABLE.fullmatch(self.key):
-            raise SchemaError("key must be the name of an environment variable, not the key; key='OPENAI_API_KEY'")
+            owner = "MY" if self.url else self.host.partition("-")[0].upper()
+            text = "key must be the name of an environment variable, not the key"
+            raise SchemaError(f"{text}; set {owner}_API_KEY to it, and write key='{owner}_API_KEY'")
         if self.url is not None:
             object.__setattr__(self, "url", str(self.url))  # it may be a URL object, or a path by mistake
             parts = urlsplit(self.url)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from difflib import get_close_matches
 
 #: by how the names of its models begin
 _PROVIDERS = {
@@ -26,6 +27,7 @@ _OTHER_PREFIXES = {
 }
 _PREFIXES = {name: name for name in (*_PROVIDERS, "azure", "bedrock", "groq", "openrouter")} | _OTHER_PREFIXES
 _SEPARATOR = re.compile(r"[:/]")
+_NO_MODELS = ("openai", "anthropic", "google", "ollama")  #: unlike "mistral:7b", no server's own name begins with these
 
 
 def likely_name(model: str) -> str:
@@ -35,4 +37,15 @@ def likely_name(model: str) -> str:
         return f"{_PREFIXES[prefix.lower()]}:{rest[0]}"
     if "/" in model:  # as on Hugging Face, whose models many providers serve
         return ""
-    return next((f"{provider}:{model}" for provider, start in _PROVIDERS.items() if start.match(model.lower())), "")
+    for provider, start in _PROVIDERS.items():
+        if start.match(model.lower()):
+            return f"{provider}:{model}"
+    if rest and (near := get_close_matches(prefix.lower(), _PREFIXES, 1, 0.8)):
+        return f"{_PREFIXES[near[0]]}:{rest[0]}"
+    return ""
+
+
+def name_without_provider(model: str) -> str:
+    """Return the name after a prefix that only pydantic-ai would understand; empty if there is no such prefix."""
+    prefix, _, name = model.partition(":")
+    return name if prefix in _NO_MODELS else ""

@@ -111,6 +111,8 @@ def check_provider(endpoint: Endpoint) -> None:
         names = " or ".join(dict.fromkeys([*own_name, *_VARIABLE.findall(str(error))]))
         what = f"the environment variable {names}" if names else "credentials"
         text = f"model {endpoint.model!r} needs {what}; set it in the process of the lab"
+        if endpoint.host == "ollama":
+            text += ", usually to http://127.0.0.1:11434/v1"
         raise NoAnswer(CallOutcome.UNAUTHORISED, text) from None
 
 
@@ -542,7 +544,7 @@ class LimitedModel(WrapperModel):
             run = self._attempt.question.spending().run
             return _response(tape_of(mind.rehearse).play(self._recording_key(messages), run, node=node))
         attempt = self._attempt
-        settings = settings_for(mind, self._endpoint, self.wrapped)
+        settings = settings_for(mind, self._endpoint, self.wrapped, attempt.answer_tokens)
         settings |= ModelSettings(max_tokens=attempt.answer_tokens, timeout=attempt.seconds)
         if self._cached:
             settings.setdefault("cache", True)

@@ -5,12 +5,13 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 from difflib import get_close_matches
+from functools import wraps
 from importlib.util import find_spec
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from hexdag_lab.core.base.errors import SchemaError
 
-from .model_config import Endpoint, Mind
+from .model_config import ANSWER, Endpoint, Mind
 
 if TYPE_CHECKING:  # pydantic-ai takes seconds to import, and an agent checks its options before its first question
     from pydantic_ai.models import Model
@@ -32,6 +33,35 @@ _THINKERS = re.compile(
     re.IGNORECASE,
 )
 _ABOUT_THINKING = re.compile(r"thinking|reasoning")
+#: pydantic-ai's efforts, each with the tokens that it allows a Claude that thinks within a budget
+_THINKING_BUDGETS = {"minimal": 1024, "low": 2048, "medium": 10_000, "high": 16_384, "xhigh": 32_768, "max": 32_768}
+_MIN_BUDGET = min(_THINKING_BUDGETS.values())  #: Anthropic refuses a smaller one, and one that fills all the room
+#: what the SDKs call the options of an agent
+_SDK_OPTIONS = _OWN_OPTIONS | {
+    "api_key": "put the key into an environment variable, and name that in key=",
+    "base_url": "use url=",
+    "api_base": "use url=",
+    "system_prompt": "use instructions=",
+    "model_settings": "use settings=",
+    "reasoning_effort": "use settings={'thinking': 'low'}",
+    "thinking": "use settings={'thinking': 'low'}",
+}
+_AgentClass = TypeVar("_AgentClass", bound=type[Any])
+
+
+def with_advice_on_options(agent_class: _AgentClass) -> _AgentClass:
+    """Let a dataclass answer an option of the SDKs with the name of its own."""
+
+    # A wrapper around `__init__` would move the line that its warnings point to.
+    @wraps(agent_class.__init__)  # for `help`, which shows the signature of `__new__`
+    def new(kind: type[Any], /, *args: Any, **options: Any) -> Any:
+        is_own_init = kind.__init__ is agent_class.__init__  # a subclass may take more
+        if is_own_init and (name := next(filter(_SDK_OPTIONS.get, options), None)):
+            raise TypeError(f"{kind.__name__} has no option {name}; {_SDK_OPTIONS[name]}")
+        return object.__new__(kind)
+
+    type.__setattr__(agent_class, "__new__", staticmethod(new))
+    return agent_class
 
 
 def checked_settings(agent: str, settings: object) -> dict[str, Any]:
@@ -44,6 +74,10 @@ def checked_settings(agent: str, settings: object) -> dict[str, Any]:
     for name in (*settings, *(extra_body if isinstance(extra_body, Mapping) else ())):
         if name in _OWN_OPTIONS:
             raise SchemaError(f"{agent}: settings cannot have {name}; {_OWN_OPTIONS[name]}")
+    effort = settings.get("thinking")
+    if not isinstance(effort, bool | None) and effort not in list(_THINKING_BUDGETS):
+        efforts = ", ".join(map(repr, _THINKING_BUDGETS))
+        raise SchemaError(f"{agent}: the setting thinking must be {efforts}, True or False, not {effort!r}")
     return dict(settings)
 
 
@@ -63,9 +97,35 @@ def unknown_settings(settings: Mapping[str, Any]) -> Iterator[str]:
         yield f"pydantic-ai has no setting {name!r}, and ignores it; {fix}"
 
 
-def settings_for(mind: Mind, endpoint: Endpoint, model: Model) -> ModelSettings:
-    """Return the user's settings for a request to one of an agent's models."""
+def why_thinking_is_cut(mind: Mind) -> str:
+    """Return why the first model thinks less than its settings ask for; empty if it does not."""
+    endpoint = mind.endpoints[0]
+    budget = _thinking_budget(mind, endpoint)
+    if budget < mind.answer_tokens:
+        return ""
+    outcome = "does not think" if mind.answer_tokens <= _MIN_BUDGET else "thinks less"
+    need = f"{endpoint.name} needs {budget:,} tokens for this effort of thinking"
+    return f"{need}, but an answer has {mind.answer_tokens:,}, so it {outcome}; set answer_tokens={budget + ANSWER}"
+
+
+def _thinking_budget(mind: Mind, endpoint: Endpoint) -> int:
+    """Return the tokens that the setting "thinking" takes from the room of an answer; 0 if the model has no budget."""
+    effort = mind.settings_of(endpoint).get("thinking")
+    if not effort or endpoint.url is not None or endpoint.host != "anthropic":
+        return 0
+    from pydantic_ai.profiles.anthropic import anthropic_model_profile
+
+    profile = anthropic_model_profile(endpoint.name) or {}
+    if profile.get("anthropic_supports_adaptive_thinking") or not profile.get("supports_thinking"):
+        return 0
+    return _THINKING_BUDGETS["medium" if effort is True else effort]
+
+
+def settings_for(mind: Mind, endpoint: Endpoint, model: Model, room: int) -> ModelSettings:
+    """Return the user's settings for a request to one of an agent's models, whose answer may have `room` tokens."""
     settings = dict(mind.settings_of(endpoint))
+    if room <= _MIN_BUDGET and _thinking_budget(mind, endpoint):
+        del settings["thinking"]
     if mind.temperature is not None and _takes_temperature(mind, endpoint, model):
         settings.setdefault("temperature", mind.temperature)
     effort = settings.get("thinking")

@@ -22,7 +22,13 @@ from hexdag_lab.agents.model_config import (
     NoAnswer,
     check_extra,
 )
-from hexdag_lab.agents.model_settings import checked_settings, unknown_settings
+from hexdag_lab.agents.model_names import name_without_provider
+from hexdag_lab.agents.model_settings import (
+    checked_settings,
+    unknown_settings,
+    why_thinking_is_cut,
+    with_advice_on_options,
+)
 from hexdag_lab.core.base.errors import HexdagError, SchemaError
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.dag import Dag
@@ -56,6 +62,7 @@ class _DefaultTemperature(float):
 _DEFAULT_TEMPERATURE = _DefaultTemperature(0)
 
 
+@with_advice_on_options
 @dataclass(slots=True, eq=False)
 class LLMAgent(Agent):
     """An agent with a language model. It also takes the arguments of `Agent`, and needs the extra `llm`.
@@ -101,7 +108,7 @@ class LLMAgent(Agent):
         seconds: The timeout for one question with all retries, after which the agent counts as absent. With a
             fallback, the first model gets half of it. Defaults to a minute. A call for a node, a planner's turn or a
             study has ten; with a fallback, the first model then has 30 seconds, except in a study.
-        retries: How many times it may correct an invalid answer.
+        retries: How many times it may correct an invalid answer, or in a node one that is blank or filtered.
         looks: How many times it may ask for more of the graph. Defaults to 2, or to 0 with `url`.
         tokens: The token limit for all its calls in one run and that run's studies.
         cost: The cost limit for these calls. They also count towards the run's budget.
@@ -118,7 +125,7 @@ class LLMAgent(Agent):
         record: A file to record answers in.
         rehearse: A file to replay answers from, instead of asking a model.
         tools: What it may call while it runs a node, and never for a vote or a proposal: functions with `@hx.tool`, or
-            marked tools and toolsets of pydantic-ai. Their results are data to it, and their errors fail the node.
+            marked tools and toolsets of pydantic-ai. It reads their results as data, and the errors of reads too.
             With `tools` or `does`, its calls in nodes are replayed, and wait for money, like those of your own code.
         calls: With `tools` or `does`, how often it may call its model for one node, and once more for each
             note. Then that node fails.
@@ -332,9 +339,12 @@ def _warn_of_unknown_events(agent: str, patterns: Iterable[str]) -> None:
 
 
 def _unused_options(mind: Mind) -> Iterator[str]:
-    """Yield a sentence for each key and setting that no request will have."""
+    """Yield a sentence for each option that will not have its effect."""
     yield from unknown_settings(mind.settings or {})
+    yield from filter(None, [why_thinking_is_cut(mind)])
     for endpoint in mind.endpoints:
+        if endpoint.url is not None and (name := name_without_provider(endpoint.model)):
+            yield f"with url=, the server gets the name {endpoint.model!r} with its prefix; did you mean {name!r}?"
         if endpoint.key is not None and endpoint.url is None and _problem_with(endpoint) is None:
             from hexdag_lab.agents.model_requests import why_key_is_unused  # takes seconds to import
 
