@@ -48,8 +48,9 @@ def test_after_an_answer_with_nothing_in_it_the_model_is_asked_again(lab, serve,
 
 
 @pytest.mark.parametrize("does", ["", "Finds prices"], ids=["one question", "conversation"])
-def test_the_model_is_told_why_and_not_by_a_system_message(lab, serve, does):
-    endpoint = serve(in_turn("\n", "9,000"))
+@pytest.mark.parametrize("blank", ["", "\n"])
+def test_the_model_is_told_why_and_not_by_a_system_message(lab, serve, does, blank):
+    endpoint = serve(in_turn(blank, "9,000"))
     asking(lab, endpoint, price, does=does).wait(60)
     first, second = (request.body["messages"] for request in endpoint.asked)
     assert second[:-1] == first
@@ -136,3 +137,11 @@ def test_a_retry_of_the_failed_node_asks_the_model_and_does_not_replay_the_failu
 def test_the_fallback_is_asked_when_the_first_model_has_used_its_retries(lab, serve, does):
     fallback = hx.Endpoint("other", serve("9,000").url)
     assert asking(lab, serve("\n"), price, does=does, fallback=fallback).wait(60)["price"] == "9,000"
+
+
+@pytest.mark.parametrize("does", ["", "Finds prices"], ids=["one question", "conversation"])
+def test_a_recording_has_the_words_of_0_10_after_an_answer_without_any_text(lab, serve, does, tmp_path):
+    tape = tmp_path / "tape.jsonl"
+    asking(lab, serve(in_turn("", "9,000")), price, does=does, record=tape).wait(60)
+    assert "Please return text" in tape.read_text()
+    assert "Your last answer" not in tape.read_text()

@@ -194,3 +194,10 @@ def test_a_recording_of_cut_requests_plays_without_a_server(serve, tmp_path):
         with hx.Lab(pool="inline", store="memory://") as lab:
             assert started(lab, researcher(endpoint, [fetch], **options)).wait(60)["order"] == "Done."
     assert endpoint.asked == []
+
+
+def test_a_page_that_exceeds_a_limit_before_any_server_sees_it_is_named(lab, serve):
+    endpoint = serve(in_turn(*fetching(500_000), "Done."))
+    with pytest.raises(hx.RunFailed, match=r"those of fetch \(500,\d+ characters\).*raise that limit"):
+        started(lab, researcher(endpoint, [fetch], tokens=50_000)).wait(60)
+    assert len(endpoint.asked) == 1

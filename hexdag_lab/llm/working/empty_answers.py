@@ -8,6 +8,7 @@ import re
 from collections.abc import Collection
 from dataclasses import replace
 from itertools import pairwise
+from typing import TypeGuard
 
 from pydantic_ai.messages import ModelMessage, ModelRequest, ModelResponse, UserPromptPart
 from pydantic_ai.models import ModelRequestParameters
@@ -66,18 +67,28 @@ class EmptyAnswers:
         return replace(response, parts=[], finish_reason="stop", metadata={_FAULT: fault})
 
 
-def with_reasons(messages: list[ModelMessage]) -> list[ModelMessage]:
-    """Return a conversation that says what was wrong with each answer that `EmptyAnswers` has emptied.
+def with_reasons(messages: list[ModelMessage], *, as_stored: bool = False) -> list[ModelMessage]:
+    """Return a conversation that says what was wrong with each answer that was no result.
 
-    pydantic-ai's own feedback names no reason, and comes as a system message, which many chat templates refuse."""
+    pydantic-ai's own feedback names no reason, and comes as a system message, which many chat templates refuse.
+
+    Args:
+        as_stored: Keep that feedback after an answer without any text, as stored tasks and recordings have it.
+    """
     explained = list(messages)
     for place, (answer, request) in enumerate(pairwise(messages), 1):
         fault = (answer.metadata or {}).get(_FAULT)
+        if not fault and not as_stored and is_empty_answer(answer):
+            fault = THOUGHTS if answer.thinking else BLANK
         if fault and isinstance(request, ModelRequest):
             notes = [part for part in request.parts if isinstance(part, UserPromptPart)]
             reason = UserPromptPart(f"Your last answer was {fault}, so it does not count. {_ASK_AGAIN[fault]}")
             explained[place] = replace(request, parts=[reason, *notes])
     return explained
+
+
+def is_empty_answer(message: ModelMessage) -> TypeGuard[ModelResponse]:
+    return isinstance(message, ModelResponse) and not message.text and not message.tool_calls
 
 
 def _fault_of(response: ModelResponse, parameters: ModelRequestParameters) -> str:

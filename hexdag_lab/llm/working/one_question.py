@@ -34,7 +34,9 @@ class _NodeModel(WrapperModel):
     def prepare_messages(
         self, messages: list[ModelMessage], model_request_parameters: ModelRequestParameters | None = None
     ) -> list[ModelMessage]:
-        return super().prepare_messages(with_reasons(messages), model_request_parameters)
+        mind = self._attempt.mind
+        has_recording = mind.record is not None or mind.rehearse is not None
+        return super().prepare_messages(with_reasons(messages, as_stored=has_recording), model_request_parameters)
 
     async def request(
         self, messages: list[ModelMessage], model_settings: ModelSettings | None, parameters: ModelRequestParameters

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
-from typing import NamedTuple, TypeGuard
+from typing import NamedTuple
 
 from pydantic_ai.exceptions import ModelHTTPError, UserError
 from pydantic_ai.messages import (
@@ -28,6 +28,7 @@ from hexdag_lab.agents.whole_inputs import LONGER_CONTEXT
 from hexdag_lab.core.base.wording import counted, listed
 from hexdag_lab.worker.surroundings.notices import warn_user
 
+from .empty_answers import is_empty_answer
 from .tool_results import ResultFacts
 
 MAX_PICTURES = 8  #: in one request
@@ -76,8 +77,8 @@ class SentCopy:
 
     async def send(self, messages: list[ModelMessage], attempt: ModelAttempt, send: SendRequest) -> ModelResponse:
         """Send the copy of a conversation, and once more without its pictures if the server refuses those."""
-        if any(map(_is_empty_answer, messages)):
-            # OpenAI refuses thoughts that nothing follows. And pydantic-ai's feedback changes the instructions.
+        if any(map(is_empty_answer, messages)):
+            # OpenAI refuses thoughts that nothing follows.
             messages = list(map(_without_lone_thoughts, messages))
             self.has_changed_history = True
         endpoint, passages = attempt.endpoint, self._passages(messages)
@@ -170,12 +171,8 @@ class SentCopy:
         return copy
 
 
-def _is_empty_answer(message: ModelMessage) -> TypeGuard[ModelResponse]:
-    return isinstance(message, ModelResponse) and not message.text and not message.tool_calls
-
-
 def _without_lone_thoughts(message: ModelMessage) -> ModelMessage:
-    return replace(message, parts=[]) if _is_empty_answer(message) else message
+    return replace(message, parts=[]) if is_empty_answer(message) else message
 
 
 def _put(messages: list[ModelMessage], passage: _Passage, content: str | list[str | BinaryContent]) -> None:

@@ -57,7 +57,8 @@ class TaskModel(Model):
     def prepare_messages(
         self, messages: list[ModelMessage], model_request_parameters: ModelRequestParameters | None = None
     ) -> list[ModelMessage]:
-        return super().prepare_messages(with_reasons(messages), model_request_parameters)
+        """Leave them as they are. The step and the copy that is sent are each prepared in `_ask`."""
+        return messages
 
     async def request(
         self,
@@ -79,6 +80,11 @@ class TaskModel(Model):
                 if cuts == MAX_CUTS or not self._sent_copy.halve(messages):
                     raise self._too_long(error, messages, cuts) from None
                 cuts += 1
+            except NoAnswer as error:
+                # A long page is reserved whole, so it may exceed a limit before any server has refused it.
+                if error.outcome is CallOutcome.OVER_LIMIT and (results := self._sent_copy.longest_results(messages)):
+                    raise NoAnswer(error.outcome, f"{error}. {results}, or raise that limit") from None
+                raise
 
     def _too_long(self, error: ContextFull, messages: list[ModelMessage], cuts: int) -> ContextFull:
         results = self._sent_copy.longest_results(messages)
@@ -94,15 +100,20 @@ class TaskModel(Model):
         if endpoint not in self._models:
             self._models[endpoint] = await self._connections.enter_async_context(connected(endpoint, self._mind))
         wrapped = self._models[endpoint]
-        conversation = wrapped.prepare_messages(messages)
+
+        def prepare(history: list[ModelMessage]) -> list[ModelMessage]:
+            return wrapped.prepare_messages(Model.prepare_messages(self, history, parameters))
+
+        conversation = prepare(with_reasons(messages, as_stored=True))
+        explained = with_reasons(messages)
 
         async def send(copy: list[ModelMessage]) -> ModelResponse:
             is_changed = self._sent_copy.has_changed_history
             model = self._with_limits(without_stale_thinking(wrapped) if is_changed else wrapped, attempt, conversation)
-            prepared = conversation if copy is messages else wrapped.prepare_messages(copy)
+            prepared = conversation if copy is explained else prepare(copy)  # an empty answer always makes a copy
             return await model.request(prepared, None, parameters)
 
-        response = await self._sent_copy.send(messages, attempt, send)
+        response = await self._sent_copy.send(explained, attempt, send)
         if response.finish_reason == "length":
             raise NoAnswer(CallOutcome.TRUNCATED, attempt.cut_off())
         return self._empty_answers.check(response, parameters, endpoint.name)
