@@ -352,7 +352,11 @@ def diff_text(
     for name in changeset.changed:
         new = changeset.nodes[name].new
         old = describe(dag.nodes[name]) if name in dag else "?"
-        lines.append(f"~ {name}: {old} becomes {describe(new) if new else ''}, code {_code(new)}")
+        # The code of a task is the lab's own, but the keys of recordings have its digest.
+        if new is not None and task_of(new) is not None and describe is not python_call:
+            lines.append(f"~ {name}: {old} " + ("is edited" if describe(new) == old else f"becomes {describe(new)}"))
+        else:
+            lines.append(f"~ {name}: {old} becomes {describe(new) if new else ''}, code {_code(new)}")
     told = {*changeset.added, *changeset.removed}
     for sign, edges in (("+", changeset.edges_added), ("-", changeset.edges_removed)):
         lines += [f"{sign} edge {up} -> {down}" for up, down in edges if down not in told]

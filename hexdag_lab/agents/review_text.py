@@ -8,6 +8,8 @@ from graphlib import TopologicalSorter
 from itertools import count
 from typing import Any
 
+from hexdag_lab.core.base.secrets import masked_text
+from hexdag_lab.core.base.wording import first_few, first_lines
 from hexdag_lab.core.dag.catalog import operation_of
 from hexdag_lab.core.dag.code.secrets import masked
 from hexdag_lab.core.dag.code.source.text_nodes import is_text
@@ -15,7 +17,10 @@ from hexdag_lab.core.dag.node import DIGEST, NodeSpec
 from hexdag_lab.core.dag.tasks import is_task, run_inputs_of, taker_of
 from hexdag_lab.core.dag.wiring import MANY
 from hexdag_lab.core.machine.explain.conversation import thread
+from hexdag_lab.core.machine.proposals.lineage import forerunners
 from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.steps.note_restarts import actions_at_stake
+from hexdag_lab.core.proposals.goal_check import MAX_GOAL_REASON
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.studies.node_prompts import sentences_of
 
@@ -23,6 +28,7 @@ from .change_steps import ADD, NEW, SET_PROMPT
 from .prompt_context import framed, framed_whole, without_tags
 
 MAX_MESSAGES = 10  #: earlier ones in a prompt
+MAX_ACTORS = 20  #: nodes that have acted, and tools of each
 
 
 def words_of(state: RunState, by: str, text: str) -> str:
@@ -44,6 +50,26 @@ def messages_text(state: RunState, agent: str) -> list[str]:
         elif turn.answer:
             lines.append(f"  {agent} answered: {framed(turn.answer, agent)}")
     return ["\n".join([f"What people have told {agent} so far:", *lines])] if lines else []
+
+
+def unmet_goal_text(state: RunState, proposal: Proposal) -> list[str]:
+    """The part of a voter's prompt that says why the goal was not met, if the proposal is a repair for that."""
+    drafts = {draft.id for draft in (proposal, *forerunners(state, proposal))}
+    turns = (turn for turn in state.discussion.turns if turn.occasion == "unmet" and turn.proposed in drafts)
+    reasons = (framed(masked_text(turn.text or "it gives no reason"), "the check", MAX_GOAL_REASON) for turn in turns)
+    return [f"The proposal is a repair, because the goal is not met: {reason}" for reason in reasons]
+
+
+def actions_text(state: RunState) -> list[str]:
+    """The part of a prompt with the nodes that have acted, so that a model does not run them again lightly."""
+    if state.queue is not None:
+        return []
+    lines = []
+    for node in sorted(name for name in state.steps.actors if name in state.dag):
+        if tools := sorted({entry.intent.name for entry in actions_at_stake(state, node)}):
+            lines.append(f"- {node} has called {without_tags(first_few(tools, MAX_ACTORS))}")
+    heading = "These actions cannot be undone, and their node may act again if it runs again:"
+    return ["\n".join([heading, *first_lines(lines, MAX_ACTORS)])] if lines else []
 
 
 def own_proposal_text(state: RunState, proposal: Proposal) -> str:

@@ -37,6 +37,7 @@ class RunInput(NamedTuple):
     tables: str = ""  #: the shapes and columns of the tables in it, for a prompt
     is_whole: bool = False  #: whether `short_value` is all of it
     withheld: str = ""  #: why a model cannot give it to a task, as in "holds a secret"; empty if it can
+    characters: int = 0  #: of a text that is too long for `short_value`
 
 
 _descriptions: dict[tuple[str, str], RunInput] = {}  # by name and hash; the name can make a text a secret
@@ -83,6 +84,8 @@ def _describe(name: str, ref: ValueRef, value: Any) -> RunInput:
     safe = masked(name, value)
     has_secret = safe is not value
     described = RunInput(tables=_tables_text(name, value), withheld=_why_withheld(value, has_secret))
+    if isinstance(value, str) and len(value) > MAX_VALUE:
+        described = described._replace(characters=len(value))
     if ref.size > MAX_SMALL:  # an operation may take it, whatever its items are
         return described._replace(type=type(value))
     described = described._replace(type=type_of(value), has_secret=has_secret)
@@ -137,6 +140,8 @@ def inputs_text(inputs: Mapping[str, RunInput], *, values: bool, for_tasks: bool
         line = f"- {name}: {type_text(described.type)}"
         if values and described.short_value:
             line += f" = {described.short_value}"
+        if described.characters:
+            line += f", {described.characters:,} characters"
         if described.tables:
             line += f", {described.tables}"
         if for_tasks and described.withheld:

@@ -10,8 +10,9 @@ from pydantic import BaseModel, ConfigDict, Field
 
 from hexdag_lab.core.base.wording import first_few
 from hexdag_lab.core.dag.catalog import Operation
+from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.node import NodeSpec
-from hexdag_lab.core.dag.tasks import TEXT, TITLE, task
+from hexdag_lab.core.dag.tasks import TEXT, TITLE, taker_of, task
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.votes.agent import Seat
 
@@ -69,6 +70,14 @@ def takers_text(operations: Iterable[Operation], seats: Mapping[str, Seat]) -> s
     """Return the part of a prompt that says who takes tasks."""
     lines = [f"- {taker.name}: {taker.doc}{_tools_text(seats[taker.spec.agent or ''])}" for taker in operations]
     return "\n".join(["Agents that take tasks in words. Each counts as an operation:", *lines])
+
+
+def takers_of_change_text(change: Changeset, seats: Mapping[str, Seat]) -> list[str]:
+    """Return the part of a voter's prompt that says what the agents of a change's tasks can do."""
+    agents = {taker_of(spec) for spec in change.new_specs.values()}
+    takers = [seat for agent, seat in sorted(seats.items()) if agent in agents and seat.does]
+    lines = [f"- {without_tags(f'{seat.id}: {seat.does}')}{_tools_text(seat)}" for seat in takers]
+    return ["\n".join(["The agents of the proposal's tasks:", *lines])] if lines else []
 
 
 def _tools_text(seat: Seat) -> str:

@@ -27,8 +27,9 @@ from hexdag_lab.agents.prompt_context import (
     tool_call_text,
     unread_text,
 )
-from hexdag_lab.agents.review_text import messages_text
+from hexdag_lab.agents.review_text import actions_text, messages_text, unmet_goal_text
 from hexdag_lab.agents.run_inputs import inputs_text
+from hexdag_lab.agents.task_operations import takers_of_change_text
 from hexdag_lab.agents.whole_inputs import WholeInputs
 from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.machine.state import RunState
@@ -93,6 +94,9 @@ class Votes:
             goal_text(self.mind, masked_words(state.discussion.goal)),
             *inputs_text(await described_inputs(context.run), values=self.mind.sees_inputs),
             brief(state, change.touches, half, preview_function(context.run)),
+            *actions_text(state),
+            *takers_of_change_text(change, state.seats),
+            *unmet_goal_text(state, proposal),
             *surroundings_text(context.run, touched, 1, self.mind, added_operations(state, change)),
             *whole_results_text(read),
             *missing,

@@ -1,12 +1,13 @@
 """What planners, voters and the agents of later tasks read about a team's work."""
 
 import json
+import re
 
 import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.machine.discussion.briefings import briefing_for
-from hexdag_lab.testing.endpoint import in_turn
+from hexdag_lab.testing.endpoint import ToolCall, in_turn
 from tests.agents.conftest import NEEDS_MODELS
 from tests.agents.task_plans import add, add_planner, model_agent, plan
 
@@ -133,3 +134,70 @@ def test_a_team_works_with_names_in_hindi(tmp_path, serve):
         names = {}
         exec(run.code(), names)
         assert names["dag"].edges == {("कीमतें_खोजें", "रिपोर्ट")}
+
+
+@hx.tool
+def send(text: str) -> str:
+    """Send an email."""
+    return "sent"
+
+
+def test_a_planner_is_told_which_tools_act_and_how_long_a_text_is(lab, serve):
+    planner = add_planner(lab, serve, FIRST)
+    add_writer(lab, serve, "done", tools=[search, send, hx.tool(cites, approve=True, name="publish")])
+    lab.start(goal="Compare", inputs={"contract": "A clause. " * 500, "city": "Oslo"}).wait_for_inbox(timeout=PATIENCE)
+    prompt = planner.asked[0].prompt
+    assert "web_search, send [acts], publish [acts and needs approval]" in prompt
+    assert re.findall(r"([\d,]+) characters", prompt) == ["5,000"]
+
+
+@pytest.mark.parametrize(
+    ("done_when", "told"),
+    [(lambda result: True, "must end in exactly one node"), (cites, "a node called report, which is missing")],
+)
+def test_a_planner_is_told_what_the_check_reads(lab, serve, done_when, told):
+    planner = add_planner(lab, serve, FIRST)
+    add_writer(lab, serve, "done [1]")
+    lab.start(goal="Compare", done_when=done_when).wait(PATIENCE)
+    assert told in planner.asked[0].prompt
+
+
+def test_a_task_is_not_told_that_the_graph_has_the_wrong_shape(lab, serve):
+    two_ends = plan(add("writer", "new1", "Report"), add("writer", "new2", "Aside"))
+    planner = add_planner(lab, serve, two_ends, plan({"do": "add_edge", "up": "aside", "down": "report"}))
+    writer = add_writer(lab, serve, "done")
+    run = lab.start(goal="Compare", done_when=lambda result: True)
+    run.wait(PATIENCE)
+    assert run.goal_check.met
+    assert "A task takes any node" in planner.asked[1].prompt
+    assert "aside: " in writer.asked[-1].prompt
+    assert "one node" not in writer.asked[-1].prompt
+
+
+def test_the_warning_for_several_last_nodes_says_how_to_name_one(lab):
+    dag = hx.Dag.of(hx.NodeSpec("report", lambda: "[1]"), hx.NodeSpec("side", lambda: 1))
+    with pytest.warns(UserWarning, match="can name one node, such as `report`"):
+        lab.start(dag, done_when=lambda result: True).wait(PATIENCE)
+    run = lab.start(dag, done_when=lambda report: True)
+    run.wait(PATIENCE)
+    assert run.goal_check.met
+
+
+def test_a_repair_is_planned_and_judged_knowing_the_reason_the_agent_and_its_actions(lab, serve):
+    edit = {"do": "set_param", "name": "report", "param": "task", "value": "Cite a source."}
+    planner = serve(in_turn(FIRST, plan(edit)))
+    voter = serve({"reason": "fine", "decision": "approve"})
+    lab.add_agent(model_agent("planner", planner, plans=True))
+    lab.add_agent(model_agent("critic", voter, votes=True))
+    add_writer(lab, serve, in_turn(ToolCall("send", {"text": "Hello"}), "done", "done [1]"), tools=[send])
+    run = lab.start(goal="Compare", done_when=cites)
+    for _ in range(2):  # a task that may act unasked needs a person's yes
+        (proposal,) = run.wait_for_inbox(timeout=PATIENCE)
+        proposal.vote(lab.owner.id, "approve")
+    run.wait(PATIENCE)
+    first_vote, second_vote = (asked.prompt for asked in voter.asked)
+    assert "- writer: Writes (its tools: send [acts])" in first_vote
+    assert "it cites no source" in second_vote
+    assert "~ report: a task for writer is edited\n" in second_vote
+    has_acted = ["- report has called send" in asked.prompt for asked in (*planner.asked, *voter.asked)]
+    assert has_acted == [False, True, False, True]

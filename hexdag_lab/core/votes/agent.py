@@ -102,7 +102,7 @@ class Seat:
     acts_unasked  it has a tool that can act without a vote, so an agent's task for it needs a person
     conditional_tools  its actions whose `approve=` is a function. The card of a task for it names them
     runs_by       identifies its `run` function with its tools and settings, in any process
-    tools         the names of its tools, if it is a language model that takes tasks; None if they are not known
+    tools         its tools as planners read of them, if it is a language model that takes tasks; else None
     """
 
     id: str

@@ -27,7 +27,7 @@ from hexdag_lab.agents.prompt_context import (
     framed_lines,
     operation_doc,
 )
-from hexdag_lab.agents.review_text import messages_text, words_of
+from hexdag_lab.agents.review_text import actions_text, messages_text, words_of
 from hexdag_lab.agents.run_inputs import inputs_text
 from hexdag_lab.agents.signatures import operation_text
 from hexdag_lab.agents.task_operations import takers_text, task_operations
@@ -58,6 +58,7 @@ from hexdag_lab.runtime.agents.stored_catalog import catalog_for
 from .people_text import notes_and_noes_text
 from .prompts import (
     HOW_TO_PROMPT,
+    goal_check_text,
     how_to_text,
     later_turns_text,
 )
@@ -103,9 +104,11 @@ async def draft_change(mind: Mind, context: Context, occasion: DraftOccasion, ed
         *([takers_text(takers, state.seats)] if takers else []),
         how_to_text(mind, operations, edits and bool(state.nodes)) + (HOW_TO_PROMPT if prompts else ""),
         *later_turns_text(mind, state),
+        *goal_check_text(state),
         *inputs_text(inputs, values=mind.sees_inputs, for_tasks=bool(takers)),
         brief(state, occasion.focus, mind.context_tokens, preview_function(context.run)),
         *(_long_params(state, mind) if mind.plans else ()),
+        *actions_text(state),
         *surroundings_text(context.run, occasion.focus, None, mind),
         *whole_results_text(read),
         *missing,

@@ -12,6 +12,7 @@ from hexdag_lab.core.dag.catalog import Operation
 from hexdag_lab.core.dag.code.proposed_text.run_function import is_python_source
 from hexdag_lab.core.dag.tasks import is_task
 from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.goal_check import RESULT, RESULTS
 from hexdag_lab.core.proposals.turn import MAX_REPAIRS
 from hexdag_lab.llm.asking import RULES
 
@@ -35,6 +36,7 @@ HOW_TO_ADD = """How to write steps:
 HOW_TO_EDIT = """
 - add_edge hands a result to an existing node that has a **parameter, or just one unfilled parameter. If that node
   has finished, it runs again, and so do all below it."""
+HOW_TO_EDIT_TASKS = " A task takes any node or input of the run in this way."
 HOW_TO_REPLAN = """
 - set_param gives a parameter of an existing node a literal value, and set_input gives it another source. That node and
   all below it then run again by themselves. rerun runs a failed or finished node again unchanged, and all below it.
@@ -61,6 +63,8 @@ def how_to_text(mind: Mind, operations: Sequence[Operation], edits: bool) -> str
         text = f"{text}\n{HOW_TO_ADD}".lstrip()
     if edits:
         text += HOW_TO_EDIT
+    if edits and tasks:
+        text += HOW_TO_EDIT_TASKS
     if edits and mind.plans:
         text += HOW_TO_REPLAN
     if mind.plans and not has_only_tasks:
@@ -70,6 +74,26 @@ def how_to_text(mind: Mind, operations: Sequence[Operation], edits: bool) -> str
         if edits and mind.plans:
             text += HOW_TO_MEND
     return text
+
+
+def goal_check_text(state: RunState) -> list[str]:
+    """The part of a prompt that says which results the goal's check reads, and so which shape the graph needs."""
+    done_when = state.discussion.done_when
+    if done_when is None or not done_when.parameters:
+        return []
+    lines = ["The goal's check reads:"]
+    for parameter in done_when.parameters:
+        if parameter == RESULT:
+            lines.append("- the result of the last node. So after each change, the graph must end in exactly one node.")
+        elif parameter == RESULTS:
+            lines.append("- all results.")
+        elif parameter in state.dag or parameter in done_when.optional:
+            lines.append(f"- the result of the node {parameter}.")
+        else:
+            lines.append(
+                f"- the result of a node called {parameter}, which is missing. A task is named after its title."
+            )
+    return ["\n".join(lines)]
 
 
 def later_turns_text(mind: Mind, state: RunState) -> list[str]:

@@ -52,9 +52,22 @@ def conditional_tools(tools: Iterable[Any]) -> tuple[str, ...]:
 
 
 def names_of_tools(tools: Iterable[Any]) -> tuple[str, ...]:
-    """Return the names of tools, for a planner. Only a server knows the names in its toolset."""
-    names = (name for tool in tools for name in _functions_of(tool) or ())
-    return tuple(dict.fromkeys("those of a toolset" if name == "MarkedToolset" else name for name in names))
+    """Return the names of tools for a planner, and which of them act. Only a server knows the names in its toolset."""
+    names = []
+    for tool in tools:
+        for name, function in (_functions_of(tool) or {}).items():
+            label = "those of a toolset" if name == "MarkedToolset" else name
+            names.append(label + _marks_text(options_of(function) or ToolOptions()))
+    return tuple(dict.fromkeys(names))
+
+
+def _marks_text(options: ToolOptions) -> str:
+    marks = []
+    if options.read_only is not True:
+        marks.append("may act" if options.read_only else "acts")
+    if options.approve:
+        marks.append("needs approval" if options.approve is True else "may need approval")
+    return f" [{' and '.join(marks)}]" if marks else ""
 
 
 def _functions_of(tool: Any) -> dict[str, Any] | None:

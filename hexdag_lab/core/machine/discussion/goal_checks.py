@@ -119,8 +119,9 @@ def _ask_to_meet_goal(step: Step) -> bool:
     counts = Counter(turn.agent for turn in earlier if turn.id > told_at)
     planners = sorted(seat.id for seat in step.state.seats.values() if seat.plans and seat.replies is not None)
     names = [name for name in planners if counts[name] < MAX_REPAIRS]
+    is_about_results = _answer_without_call(step.state) is None  # a task cannot mend the shape of the graph
     for name in names:
-        step.emit(ev.TurnBegan, agent=name, occasion="unmet", text=check.reason, briefs_tasks=True)
+        step.emit(ev.TurnBegan, agent=name, occasion="unmet", text=check.reason, briefs_tasks=is_about_results)
     return bool(names)
 
 

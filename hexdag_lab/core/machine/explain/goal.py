@@ -8,7 +8,7 @@ from hexdag_lab.core.machine.discussion.goal_checks import nodes_by_parameter
 from hexdag_lab.core.machine.discussion.turns import planners
 from hexdag_lab.core.machine.execution.attempts import awaits_goal_check
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.proposals.goal_check import GoalCheck
+from hexdag_lab.core.proposals.goal_check import RESULT, GoalCheck
 
 from .outdated import outdated
 from .turns import turn_outcome
@@ -58,6 +58,8 @@ def unmet_goal(state: RunState) -> list[str]:
     if check is None or check.met:
         return []
     text = f"the goal is {describe_check(check).rstrip('.')}"
+    if len(last_nodes := nodes_by_parameter(state).get(RESULT, ())) > 1:
+        text += f" (in place of `{RESULT}`, the parameter of done_when can name one node, such as `{last_nodes[0]}`)"
     if check.met is False and (names := planners(state)) and state.resting and not state.finished:
         text = "; ".join([text, *_failed_repairs(state)])
         return [f"{text}. To go on, change the graph, or tell {names[0]} what to do"]
