@@ -214,7 +214,9 @@ class Scratch:
 @cache
 def _packed(function: Callable[..., Any]) -> bytes:
     # Without `preview=False`, the child would spend time on a preview that nobody reads. With it, it shows no figures.
-    return pack(NodeSpec("python", function, preview=None if function is run_cell else False))
+    preview = None if function is run_cell else False
+    # Without a version, the node's digest would cover all of our code that it reaches, which takes seconds to read.
+    return pack(NodeSpec("python", function, version="1", preview=preview))
 
 
 def _why_not_begun(message: str, advice: str) -> str:
