@@ -183,6 +183,7 @@ def test_the_warning_for_several_last_nodes_says_how_to_name_one(lab):
     assert run.goal_check.met
 
 
+@pytest.mark.filterwarnings("ignore:.*may act a second time")
 def test_a_repair_is_planned_and_judged_knowing_the_reason_the_agent_and_its_actions(lab, serve):
     edit = {"do": "set_param", "name": "report", "param": "task", "value": "Cite a source."}
     planner = serve(in_turn(FIRST, plan(edit)))

@@ -58,7 +58,7 @@ def unmet_goal(state: RunState) -> list[str]:
     if check is None or check.met:
         return []
     text = f"the goal is {describe_check(check).rstrip('.')}"
-    if len(last_nodes := nodes_by_parameter(state).get(RESULT, ())) > 1:
+    if len(last_nodes := nodes_by_parameter(state).get(RESULT, [])) > 1:
         text += f" (in place of `{RESULT}`, the parameter of done_when can name one node, such as `{last_nodes[0]}`)"
     if check.met is False and (names := planners(state)) and state.resting and not state.finished:
         text = "; ".join([text, *_failed_repairs(state)])
