@@ -2,6 +2,7 @@
 
 import json
 import re
+from random import Random
 
 import pytest
 
@@ -202,3 +203,10 @@ def test_a_repair_is_planned_and_judged_knowing_the_reason_the_agent_and_its_act
     assert "~ report: a task for writer is edited\n" in second_vote
     has_acted = ["- report has called send" in asked.prompt for asked in (*planner.asked, *voter.asked)]
     assert has_acted == [False, True, False, True]
+
+
+def test_the_warning_of_an_unread_input_does_not_advise_what_a_planner_cannot_do(lab, serve):
+    add_planner(lab, serve, FIRST)
+    add_writer(lab, serve, "done")
+    with pytest.warns(UserWarning, match="cannot give it to a task, because it holds an object of the type Random"):
+        lab.start(goal="Compare", inputs={"dice": Random(1)}).wait(PATIENCE)

@@ -18,11 +18,16 @@ def unread_input_warnings(view: RunView) -> list[str]:
         return []
     if not any(is_task(entry.spec) for entry in state.dag.entries.values()):
         return []
-    from hexdag_lab.agents.run_inputs import DescribedInputs  # most runs need nothing of prompts
+    from hexdag_lab.agents.run_inputs import MAX_SMALL, DescribedInputs  # most runs need nothing of prompts
 
     inputs = DescribedInputs(state.inputs, partial(read_input, view), loads_large=False)
     unread = sorted(state.inputs.keys() - _read_inputs(state))
-    return [_warning(name, planners[0], inputs[name].has_secret) for name in unread if not inputs[name].is_whole]
+    warnings = []
+    for name in unread:
+        if not inputs[name].is_whole:
+            is_checked = state.inputs[name].size <= MAX_SMALL  # a large one is not loaded for a warning
+            warnings.append(_warning(name, planners[0], inputs[name].withheld if is_checked else ""))
+    return warnings
 
 
 def _read_inputs(state: RunState) -> set[str]:
@@ -35,9 +40,9 @@ def _read_inputs(state: RunState) -> set[str]:
     return names
 
 
-def _warning(name: str, planner: str, has_secret: bool) -> str:
+def _warning(name: str, planner: str, withheld: str) -> str:
     problem = f"no node or agent has read the input {name!r}"
-    if has_secret:
-        return f"{problem}. A planner cannot give a secret to a task; use it in a tool or an operation"
+    if withheld:
+        return f"{problem}. A planner cannot give it to a task, because it {withheld}; use it in a tool or an operation"
     request = f"Give the input {name} to the tasks that need it"
     return f"{problem}, so the tasks have worked without it. If they need it, call run.tell({planner!r}, {request!r})"
