@@ -52,3 +52,11 @@ def test_steer_stays_until_the_agents_have_voted(shell: Shell) -> None:
         lab.start(hx.Dag.of(hx.NodeSpec("write", write)), run_id="r").wait(20)
     assert "run r is SUCCEEDED" in shell("steer", "r", "write", "In German", "--pool", "inline")
     assert "read at step 1" in shell("story", "r", "write")
+
+
+def test_steer_says_whose_vote_is_missing(shell: Shell) -> None:
+    with hx.Lab(pool="inline", store=f"sqlite:///{shell.home}/.hexdag/lab.db", policy=hx.Majority()) as lab:
+        lab.add_agent(hx.HumanAgent("marie"))
+        lab.start(hx.Dag.of(hx.NodeSpec("write", write)), run_id="r").wait(20)
+    said = shell("steer", "r", "write", "In German", "--pool", "inline")
+    assert "r/p1: OPEN, a note for write; waits for marie" in said

@@ -12,6 +12,7 @@ from typing import Any
 
 from hexdag_lab.cli.parser import POOL, WORDS, Commands, must_exist, screen, version, watched
 from hexdag_lab.core.machine.explain.dry_runs import status_text
+from hexdag_lab.core.machine.explain.needed import needed_for
 from hexdag_lab.lab import Lab, Queue, Run
 from hexdag_lab.lab.notes import wait_for_agents
 from hexdag_lab.lab.proposal import ProposalHandle
@@ -114,7 +115,7 @@ def _propose(change: Callable[[Run, argparse.Namespace], ProposalHandle], option
         run = lab.attach(options.run)
         seen = run.seq
         proposal = change(run, options)
-        print(f"{proposal.id}: {proposal.state}, {proposal.summary}; {proposal.why}")
+        print(_state_line(proposal))
         if proposal.effect is not None and proposal.effect.not_undone:
             print(f"It {proposal.effect.warning}.")
         if not lab.leads or proposal.state != "APPLIED":
@@ -128,13 +129,23 @@ def _propose(change: Callable[[Run, argparse.Namespace], ProposalHandle], option
         return 0 if run.status == "SUCCEEDED" else 1
 
 
+def _state_line(proposal: ProposalHandle) -> str:
+    """Return "r/p1: OPEN, a note for party; waits for marie"."""
+    line = f"{proposal.id}: {proposal.state}, {proposal.summary}"
+    if proposal.why:
+        return f"{line}; {proposal.why}"
+    state = proposal.run_state
+    voters = needed_for(state, state.proposals[proposal.id]).words()
+    return f"{line}; waits for {voters}" if voters else line
+
+
 def _change_queue(lab: Lab, change: Callable[[Run, argparse.Namespace], object], options: argparse.Namespace) -> int:
     """Apply `change` to a queue, and print the outcome. A queue has no end to wait for, so its own process goes on."""
     queue = lab.open_run(options.run)
     assert isinstance(queue, Queue)
     outcome = change(queue, options)
     if isinstance(outcome, ProposalHandle):
-        print(f"{outcome.id}: {outcome.state}, {outcome.summary}; {outcome.why}")
+        print(_state_line(outcome))
         return 0 if outcome.state in ("OPEN", "APPROVED", "APPLIED") else 1
     print_outcome("retried", outcome)
     print_summary(lab, queue)
