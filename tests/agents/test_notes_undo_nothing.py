@@ -40,6 +40,17 @@ def test_a_note_withdraws_a_request_and_the_model_keeps_the_payment_before_it(la
     assert "refund does not run log, because a note came before it began" in str(run.story("refund"))
 
 
+def test_a_conversation_has_skipped_calls_below_the_earlier_calls_of_their_answer(lab, serve, desk):
+    desk.hold("pay")
+    run = refund(lab, serve(in_turn([PAY, LOG, BALANCE], "Stopped.")), desk.tools())
+    desk.wait_for("pay")
+    run.steer("refund", "Stop")
+    desk.release("pay")
+    run.wait(120)
+    turns = [turn for turn in run.conversation("refund").turns if turn.role not in ("speaker", "system")]
+    assert [turn.name or turn.role for turn in turns] == ["user", "model", "pay", "log", "balance", "user", "model"]
+
+
 def test_a_later_action_that_has_run_is_kept_too(lab, serve, desk):
     endpoint = serve(in_turn([PAY, MAIL], "Stopped."))
     run = refund(lab, endpoint, desk.tools(voted=("pay", "mail")))

@@ -114,7 +114,7 @@ def test_a_rewind_shows_its_new_prompt(refunded, screen_of):
     opened, after = beside(screen_of(run=refunded.id), trial.id)
     assert [turn["text"] for turn in opened.turns(after)] == ["Be strict", "It is **refunded**."]
     assert trial.conversation().turns[-1].warning == "Replay ends here."
-    assert "\n  ! note     Replay ends here.\n  5 model    It is **refunded**." in trial.conversation().to_text()
+    assert "\n  ! warning  Replay ends here.\n  5 model    It is **refunded**." in trial.conversation().to_text()
 
 
 def test_a_rewind_into_code_that_takes_other_steps_says_so(refunded, screen_of):

@@ -174,7 +174,7 @@ def _lines_of(turn: ConversationTurn, width: int, *, full: bool) -> Iterator[str
     room = max(MIN_WIDTH, width - MARGIN - len(indent))
     heading = f"{'' if turn.step is None else turn.step:>3} {turn.role}"
     # Under the turn's own label, a warning would read like the model's words.
-    blocks = {"  ! note": [(turn.warning, MAX_LINES)], heading: list(_paragraphs(turn, room, full=full))}
+    blocks = {"  ! warning": [(turn.warning, MAX_LINES)], heading: list(_paragraphs(turn, room, full=full))}
     for label, paragraphs in blocks.items():
         for text, most in paragraphs:
             for line in _wrapped(text, room, None if full else most):

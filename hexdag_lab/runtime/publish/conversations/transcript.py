@@ -57,6 +57,7 @@ class Transcript:
         self._numbers = defaultdict[Hashable, list[int]](list)  # of the messages with a key, rising
         self._prompts: dict[int, set[int]] = {}  # for a model's message, the messages that it has answered
         self._not_run: list[int] = []  # tool calls that models have asked for
+        self._overtaken = set[int]()  # those of them that stand above an earlier call, which has moved to the end
         self._not_told: dict[int, str] = {}  # those whose results no prompt has had yet, with the provider's id
         self._previews = set[int]()  # those that have only the beginning of their result
         self._team = Team(self._turns)
@@ -66,7 +67,15 @@ class Transcript:
 
     @property
     def turns(self) -> list[ConversationTurn]:
+        self._restore_order(depth=0, before=len(self._turns))
         return self._team.arranged()
+
+    def _restore_order(self, *, depth: int, before: int) -> None:
+        """Put the calls that have not run below the earlier calls of their answer, and the steps inside those."""
+        for number in sorted(self._overtaken):
+            if number < before and self._turns[number].depth >= depth:
+                self._overtaken.remove(number)
+                self._turns[number] = self._turns.pop(number)
 
     def _add(self, turn: ConversationTurn, part: PromptPart | None = None) -> int:
         number = len(self._turns)
@@ -85,6 +94,7 @@ class Transcript:
 
     def add_call(self, index: int, step: RecordedStep, receipt: CallReceipt, content: CallContent) -> None:
         """Adds the turns of one model call: its prompt's new messages, its answer, and the tools it asks for."""
+        self._restore_order(depth=step.depth, before=len(self._turns))
         self.totals = self.totals.plus_first_cost(receipt)
         thinking, text = _split_thinking(content.answer.text)
         turn = ConversationTurn(role="model", text=text, thinking=content.answer.thinking or thinking)
@@ -231,6 +241,10 @@ class Transcript:
             number = self._add(ConversationTurn(role="tool", name=step.name))
         else:
             self._not_run.remove(number)
+            self._overtaken.discard(number)
+            self._restore_order(depth=step.depth, before=number)
+            answered = self._prompts[number]  # one object for all calls of an answer
+            self._overtaken.update(each for each in self._not_run if each > number and self._prompts[each] is answered)
         turn = self._turns[number] = self._turns.pop(number)  # to the end, where the steps inside it follow
         _describe(turn, index, step)
         if turn.name != step.name:
