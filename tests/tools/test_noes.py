@@ -4,6 +4,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.machine.steps.noes import no_since_request
+from hexdag_lab.runtime.publish.call_context import call_alerts
 from tests.tools.desk import ME, PATIENCE, lines, open_gate, pass_gate, refund, request, requests, result, start, until
 
 
@@ -28,6 +29,8 @@ def test_a_second_call_after_a_later_note_is_put_to_the_vote_again(any_lab, book
     run.steer("work", "The order is right")
     again = request(any_lab)
     assert run.state.proposals[again.id].call.earlier_no == "dana said no: check the order"
+    (alert,) = call_alerts(run.view, run.state.proposals[again.id])
+    assert alert["details"][1:] == ["A note has come since: dana wrote: The order is right"]
     again.vote(ME, "approve")
     assert (result(run), lines(book)) == ([True, False], ["99"])
 

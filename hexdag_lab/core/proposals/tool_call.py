@@ -17,6 +17,7 @@ NEW_MESSAGE = "a new or edited message has come"
 CALL_FAILED = "The call failed"
 CALL_NOT_RUN = "The call was not run"
 EARLIER_NO = "An equal call was rejected before"
+LATER_NOTE = "A note has come since"
 REPLACED = "replaced"  #: the rule by which a vote is refused that has not seen it
 
 EditedField = tuple[str, str]  #: the key of a message, and the name of its field
@@ -66,6 +67,7 @@ class ProposedCall:
         speaker: The name of the agent that asks. It is only shown, too, and no signature covers it.
         edited_fields: The edits of messages that have replaced its requests.
         earlier_no: Who has rejected an equal call in the latest such vote, and why.
+        later_note: The latest note that its node has read since that no, with its author.
     """
 
     node: str
@@ -94,12 +96,13 @@ class ProposedCall:
     edited_fields: tuple[EditedField, ...] = ()
     earlier_no: str = ""
     read_messages: tuple[str, ...] = ()
+    later_note: str = ""
 
     def without_text(self) -> ProposedCall:
         """Return it for those who do not vote on it."""
         call = replace(self, arguments="", injected="", done_before=(), earlier=None, editable="", earlier_no="")
         call = replace(call, first_message="", last_message="", read_messages=())
-        return replace(call, earlier_correction=None, edited_fields=())
+        return replace(call, earlier_correction=None, edited_fields=(), later_note="")
 
     def __str__(self) -> str:
         return call_text(self.name, self.arguments)

@@ -10,7 +10,14 @@ from hexdag_lab.core.machine.model_calls.ledger import CallEntry
 from hexdag_lab.core.machine.proposals.tool_voters import latest_request
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
-from hexdag_lab.core.proposals.tool_call import CALL_FAILED, CALL_NOT_RUN, EARLIER_NO, REPLACED, replaced_call
+from hexdag_lab.core.proposals.tool_call import (
+    CALL_FAILED,
+    CALL_NOT_RUN,
+    EARLIER_NO,
+    LATER_NOTE,
+    REPLACED,
+    replaced_call,
+)
 from hexdag_lab.model_calls.formats.format import ChatMessage
 
 from .call_list import ModelCall
@@ -51,7 +58,10 @@ def call_alerts(view: RunView, proposal: Proposal) -> list[Alert]:
     if proposal.why_not_run:
         alerts.append(Alert(kind="failed", tone="warn", headline=CALL_NOT_RUN, details=[proposal.why_not_run]))
     if call.earlier_no:
-        alerts.append(Alert(kind="rejected", tone="warn", headline=EARLIER_NO, details=[call.earlier_no]))
+        details = [call.earlier_no]
+        if call.later_note:
+            details.append(f"{LATER_NOTE}: {call.later_note}")
+        alerts.append(Alert(kind="rejected", tone="warn", headline=EARLIER_NO, details=details))
     return alerts
 
 

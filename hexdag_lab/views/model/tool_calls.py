@@ -26,6 +26,7 @@ from hexdag_lab.core.proposals.tool_call import (
     CALL_FAILED,
     CALL_NOT_RUN,
     EARLIER_NO,
+    LATER_NOTE,
     NEW_MESSAGE,
     ProposedCall,
     caller_in,
@@ -201,6 +202,8 @@ def call_row(state: RunState, proposal: Proposal, viewer: str, read: Read = read
         warnings.append(f"That correction, {values}, no longer holds")
     if earlier_no := call.earlier_no or no_since_request(state, proposal):
         warnings.append(f"{EARLIER_NO}: {clean(earlier_no, MAX_REASON)}")
+    if call.later_note:
+        warnings.append(f"{LATER_NOTE}: {clean(call.later_note, MAX_REASON)}")
     if call.earlier_run:
         warnings.append(f"An equal call has run in {call.earlier_run}")
     return {

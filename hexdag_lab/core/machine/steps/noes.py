@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from hexdag_lab.core.base.secrets import masked_text
+from hexdag_lab.core.dag.notes import NodeNote
 from hexdag_lab.core.machine.proposals.tool_votes import describe_objections, objections_to
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
@@ -78,7 +80,19 @@ def no_since_request(state: RunState, request: Proposal) -> str:
 
 def has_read_note_since(state: RunState, rejected: StepEntry) -> bool:
     """Whether the present attempt of a step's node has read a note that came after the no to that step."""
+    return bool(_notes_read_since(state, rejected))
+
+
+def describe_later_note(state: RunState, node: str, rejected: StepEntry) -> str:
+    """Return the note that has led `node` to ask again: "dana wrote: book it after all"; empty if there is none."""
+    if rejected.node != node or rejected.intent.place.stage:
+        return ""
+    notes = _notes_read_since(state, rejected)
+    return f"{notes[-1].by} wrote: {masked_text(notes[-1].text)}" if notes else ""
+
+
+def _notes_read_since(state: RunState, rejected: StepEntry) -> list[NodeNote]:
     notes = state.nodes[rejected.node].notes
     decided_at = _decided_at(state, rejected)
     later_notes = (note for note in notes.given if state.versions[note.version - 1].at > decided_at)
-    return any(map(notes.step_of, later_notes))
+    return list(filter(notes.step_of, later_notes))

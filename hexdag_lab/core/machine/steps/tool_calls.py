@@ -35,7 +35,7 @@ from .doubts import Doubt, ask_about, doubt_about, is_harmless_to_repeat, shared
 from .equal_calls import match_by_injected
 from .flagged_errors import flagged_try
 from .idempotency_keys import idempotency_key, last_try, new_idempotency_key
-from .noes import describe_rejection, noes_of_people
+from .noes import describe_later_note, describe_rejection, noes_of_people
 from .other_scopes import ask_about_other_scopes
 from .record import StepEntry
 from .replay_rules import UNCHANGED
@@ -340,6 +340,7 @@ class AnnouncedCall(AnnouncedStep):
             tells_model=is_of_model and not intent.has_edited,
             speaker=intent.speaker,
             earlier_no=describe_rejection(self.step.state, self.node, rejected_steps[0]) if rejections else "",
+            later_note=describe_later_note(self.step.state, self.node, rejected_steps[0]) if rejections else "",
         )
         if intent.place.stage:
             call = self._with_messages(call)
