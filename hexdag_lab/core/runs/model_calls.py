@@ -25,7 +25,7 @@ from .earlier import EarlierRecord, EarlierRequest
 from .items import ItemReport
 from .pacing import PaceReply, SlotRequest
 from .shards import ItemLease, ShardReport
-from .steps import NO_STEPS, Arrival, Repeats, StepGrant, StepPlace, StepReport
+from .steps import NO_STEPS, Arrival, Repeats, StepGrant, StepIntent, StepPlace, StepReport
 from .value import ValueRef
 
 FREE = Fraction(0)
@@ -179,6 +179,7 @@ class CallIntent:
         payer: The `LLMAgent` for whose `limits` and totals it counts, if it is a step of that agent's node.
         leeway: Whether that agent would rather ask for "less" room for the answer than wait for money, or for "more"
             if one of its answers in this run has been cut off.
+        turn: Identifies the conversation so far of that agent's task, whatever its model, instructions and tools.
     """
 
     id: str
@@ -200,6 +201,7 @@ class CallIntent:
     old_step: str = ""
     payer: str = field(default="", kw_only=True)
     leeway: Leeway = field(default="", kw_only=True)
+    turn: str = field(default="", kw_only=True)
 
 
 @record
@@ -354,12 +356,16 @@ class CallGrant(NamedTuple):
         recorded: The receipt of the answer to replay.
         why: The reason of a refusal.
         arrival: The place of that answer among other results.
+        step: If an earlier version of its agent has got that answer, the key of that step.
+        settled_calls: With `step`, the tool calls that the answer has asked for, and whose outcomes stand.
     """
 
     kind: GrantKind
     recorded: CallReceipt | None = None
     why: str = ""
     arrival: Arrival | None = None
+    step: str = ""
+    settled_calls: tuple[StepIntent, ...] = ()
 
 
 class Grants(NamedTuple):
@@ -426,6 +432,7 @@ class CallReservation:
         place: As in its intent, and so is `step`.
         is_queued: Whether it waits for a slot of the pace, so that the provider cannot bill it.
         slot_request: The number of the `SlotRequest` that has last changed that.
+        turn: For a request of an `LLMAgent`'s task, its key in `ScopeRecord.turns`.
     """
 
     id: str
@@ -443,6 +450,7 @@ class CallReservation:
     step: str = ""
     is_queued: bool = False
     slot_request: int = 0
+    turn: str = field(default="", kw_only=True)
 
 
 check_nested(AgentLimits, CallIntent, CallReceipt, CallReport, CallText, MapReport, ModelRoute)

@@ -9,17 +9,20 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from functools import partial
 from typing import Any
 
 from pydantic_ai import ApprovalRequired, CallDeferred, ModelRetry, RunContext, ToolReturn
-from pydantic_ai.messages import ToolCallPart
+from pydantic_ai.messages import ToolCallPart, ToolReturnPart
+from pydantic_ai.toolsets import ToolsetTool
 
 from hexdag_lab.agents.model_config import Mind
 from hexdag_lab.agents.whole_inputs import WholeInputs
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.base.secrets import HIDDEN
 from hexdag_lab.core.runs.run import is_final
+from hexdag_lab.core.runs.steps import StepIntent
 from hexdag_lab.model_calls.exchange import wait_async
 from hexdag_lab.worker.failures import failure_of
 from hexdag_lab.worker.steps.call_order import CallNotRun, CallOrder, CallTurn
@@ -27,6 +30,7 @@ from hexdag_lab.worker.steps.outcomes import error_line
 from hexdag_lab.worker.steps.scope import StepScope, current_scope
 
 from .note_reader import NoteReader
+from .settled_calls import match_steps, replay_without_tool
 from .tool_results import result_for_model
 
 
@@ -40,6 +44,8 @@ class AnswerCalls:
         self._scope = current_scope()  # None if the agent is called by hand
         self._order: CallOrder | None = None
         self._expected = deque[ToolCallPart]()
+        self._settled: dict[str, StepIntent] = {}  # by the id of a call
+        self.tools: Mapping[str, ToolsetTool[None]] = {}  # as of the latest request
         self._errors: dict[str, str] = {}  # the latest of each read-only tool
         self._succeeded = set[str]()
 
@@ -49,12 +55,43 @@ class AnswerCalls:
             self._order.close()
         self._order = None if self._scope is None else CallOrder(self._scope, self._reader.looks)
         self._expected = deque(calls)
+        recorder = None if self._scope is None else self._scope.calls
+        self._settled = {} if recorder is None else match_steps(calls, recorder.settled_calls)
+
+    async def replay_outdated(self) -> dict[str, ToolReturnPart]:
+        """Replay the settled calls that the agent's present tools would refuse. Return their results by their ids."""
+        results = {}
+        outdated = [call for call in self._expected if call.tool_call_id in self._settled and not self._fits(call)]
+        for call in outdated:
+            assert self._order is not None
+            self._expected.remove(call)
+            turn = self._order.add()
+            turn.settled_as = step = self._settled[call.tool_call_id]
+            result = await self._run_in_turn(call.tool_name, partial(replay_without_tool, step), turn, None)
+            content, facts = (result, None) if isinstance(result, str) else (result.return_value, result.metadata)
+            results[call.tool_call_id] = ToolReturnPart(call.tool_name, content, call.tool_call_id, metadata=facts)
+        return results
+
+    def _fits(self, call: ToolCallPart) -> bool:
+        if call.tool_name not in self.tools:
+            return False
+        try:
+            self.tools[call.tool_name].args_validator.validate_json(call.args_as_json_str())
+        except ValueError:
+            return False
+        return True
 
     async def run(self, name: str, call: Callable[[], Awaitable[Any]], ctx: RunContext[None]) -> ToolReturn | str:
         """Make one of those calls, and return what the model reads of it. Raises what is to fail the node."""
         if self._order is None:
             return result_for_model(name, await call(), self._mind)
         turn = self._turn_for(self._order, ctx.tool_call_id)
+        turn.settled_as = self._settled.get(ctx.tool_call_id or "")
+        return await self._run_in_turn(name, call, turn, ctx)
+
+    async def _run_in_turn(
+        self, name: str, call: Callable[[], Awaitable[Any]], turn: CallTurn, ctx: RunContext[None] | None
+    ) -> ToolReturn | str:
         with turn.taken():
             try:
                 result = await call()
@@ -70,7 +107,7 @@ class AnswerCalls:
                 line = _error_line(error, turn)
                 if turn.is_action is False:
                     self._errors[name] = line
-                if _is_for_framework(error, ctx):
+                if ctx is not None and _is_for_framework(error, ctx):
                     if isinstance(error, ModelRetry) and HIDDEN in line:  # the error itself has the key
                         raise ModelRetry(line) from None
                     raise

@@ -6,6 +6,8 @@ from collections.abc import Sequence
 
 from hexdag_lab.worker.context import RunContext
 
+NOTES_HEADING = "Notes on this step from the people you work for. Follow them; a later one overrides what came before:"
+
 
 class NoteReader:
     """The looks of one attempt. Without a context, as in a call by hand, there are no notes.
@@ -51,5 +53,4 @@ class NoteReader:
 
 def notes_text(notes: Sequence[str]) -> str:
     """Return notes as a part of a prompt. Only people write them, and they are applied, so they are instructions."""
-    heading = "Notes on this step from the people you work for. Follow them; a later one overrides what came before:"
-    return "\n".join([heading, *(f"- {note}" for note in notes)])
+    return "\n".join([NOTES_HEADING, *(f"- {note}" for note in notes)])

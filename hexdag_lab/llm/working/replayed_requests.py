@@ -3,6 +3,9 @@
 The step is the conversation so far, and not the bytes that a provider gets. Those depend on the endpoint that answers,
 on what its server refuses, on what had to be cut, and on the tokens that are left, and each of these may differ after a
 crash. So steps are stored in OpenAI's chat format, whatever the provider, and also in a rehearsal.
+
+A request also names its *turn*, under which it is replayed after the agent has changed:
+see `core.machine.steps.changed_agents`.
 """
 
 from __future__ import annotations
@@ -12,6 +15,7 @@ import json
 from collections.abc import Iterator
 from dataclasses import replace
 from fractions import Fraction
+from hashlib import sha256
 from typing import Any
 
 from pydantic_ai.messages import (
@@ -26,12 +30,16 @@ from pydantic_ai.models import Model, ModelRequestParameters
 from hexdag_lab.agents.model_requests import LimitedModel, ModelAttempt, RecordingKey
 from hexdag_lab.core.runs.agent_calls import CallOutcome, receipt_of_call
 from hexdag_lab.core.runs.model_calls import FREE, AgentLimits, CallIntent
+from hexdag_lab.llm.asking import goal_text
 from hexdag_lab.model_calls.exchange import wait_async
 from hexdag_lab.model_calls.recorder import CallEnd
 from hexdag_lab.model_calls.request import ModelRequest
 from hexdag_lab.model_calls.response import read_response
+from hexdag_lab.worker.context import context as node_context
 from hexdag_lab.worker.reporter.agent_link import AgentCallHandle
 from hexdag_lab.worker.reporter.attempt_calls import CallScope, OverLimit
+
+from .note_reader import NOTES_HEADING
 
 _URL = "agent:///v1/chat/completions"  # nothing is sent there: its path tells readers the format
 _WHOLE = "pydantic_ai"  #: the field of a stored answer that has all of it, with the signatures of the model's thinking
@@ -78,7 +86,7 @@ class ReplayedModel(LimitedModel):
         endpoint, mind = self._endpoint, self._mind
         limits = AgentLimits(mind.tokens, mind.cost)
         figures = CallIntent("", endpoint.name, endpoint.host, cost, tokens=tokens, limits=limits, payer=self._agent)
-        figures = replace(figures, leeway=self._attempt.leeway)
+        figures = replace(figures, leeway=self._attempt.leeway, turn=self._turn())
         # An answer of the fallback is found again when the first model is back.
         step = AgentCallHandle(self._scope, self._request_for(endpoint.name), figures, mind.endpoints[0].name)
         self._scope.announce(step)
@@ -97,6 +105,11 @@ class ReplayedModel(LimitedModel):
         else:
             return self._scope.refusal
         return ""
+
+    def _turn(self) -> str:
+        """Identify the conversation so far, without what the agent's own options have put into it."""
+        task = self._attempt.question.prompt.removeprefix(goal_text(self._mind, node_context().task.goal))
+        return sha256(json.dumps([self._agent, task, *_lasting_parts(self._conversation)]).encode()).hexdigest()
 
     def _request_for(self, model: str) -> ModelRequest:
         request = ModelRequest.parse(_URL, {}, json.dumps({"model": model, **self._body}).encode())
@@ -152,6 +165,18 @@ def _chat_messages(messages: list[ModelMessage]) -> Iterator[dict[str, Any]]:
                 yield {"role": "tool", "tool_call_id": part.tool_call_id, "content": text}
             else:
                 yield {"role": "user", "content": text}
+
+
+def _lasting_parts(messages: list[ModelMessage]) -> Iterator[object]:
+    """Yield the answers, results and notes. What pydantic-ai adds to them depends on the tools and on the model."""
+    for message in messages:
+        if isinstance(message, ModelResponse):
+            yield _chat_answer(message)
+            continue
+        for part in message.parts:
+            text = str(getattr(part, "content", ""))
+            if isinstance(part, ToolReturnPart) or text.startswith(NOTES_HEADING):
+                yield text
 
 
 def _chat_answer(response: ModelResponse) -> dict[str, Any]:

@@ -41,6 +41,10 @@ class TaskTools(WrapperToolset[None]):
 
     answers: AnswerCalls
 
+    async def get_tools(self, ctx: RunContext[None]) -> dict[str, ToolsetTool[None]]:
+        tools = self.answers.tools = await super().get_tools(ctx)
+        return tools
+
     async def call_tool(
         self, name: str, tool_args: dict[str, Any], ctx: RunContext[None], tool: ToolsetTool[None]
     ) -> Any:

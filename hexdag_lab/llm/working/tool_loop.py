@@ -11,8 +11,17 @@ from collections.abc import Sequence
 from contextlib import AsyncExitStack
 from typing import Any, Protocol
 
-from pydantic_ai import Agent, NativeOutput, ToolOutput, UnexpectedModelBehavior, UsageLimits
-from pydantic_ai.messages import ModelMessage, UserPromptPart
+from pydantic_ai import (
+    Agent,
+    AgentRun,
+    CallToolsNode,
+    ModelRequestNode,
+    NativeOutput,
+    ToolOutput,
+    UnexpectedModelBehavior,
+    UsageLimits,
+)
+from pydantic_ai.messages import ModelMessage, ModelRequest, UserPromptPart
 
 from hexdag_lab.agents.model_config import Mind, ModelQuestion, NoAnswer
 from hexdag_lab.core.runs.agent_calls import CallOutcome
@@ -95,14 +104,37 @@ async def _converse(
                         texts.append(supervisor.last_call_text())
                     node.request.parts = [*node.request.parts, *map(UserPromptPart, texts)]
                 if agent.is_call_tools_node(node):
-                    answers.expect(node.model_response.tool_calls)
-                node = await run.next(node)
+                    node = await _call_tools(run, node, answers)
+                else:
+                    node = await run.next(node)
         assert run.result is not None
         history = run.result.all_messages()
         if notes := reader.look():
             prompt = f"{notes_text(notes)}\n\n{ANSWER_AGAIN}"
         elif supervisor is None or not (prompt := await supervisor.review(run.result.output, answers, allowance)):
             return run.result.output
+
+
+async def _call_tools(run: AgentRun[None, Any], node: CallToolsNode[None, Any], answers: AnswerCalls) -> Any:
+    """Make the calls of an answer, and return the next node. pydantic-ai does not get those of former tools."""
+    response = node.model_response
+    answers.expect(response.tool_calls)
+    if not (replayed := await answers.replay_outdated()):
+        return await run.next(node)
+    following: Any = ModelRequestNode(ModelRequest([]))
+    if other_calls := [call for call in response.tool_calls if call.tool_call_id not in replayed]:
+        whole = response.parts
+        response.parts = other_calls  # not in a copy, since pydantic-ai looks for this very object in its history
+        try:
+            following = await run.next(node)
+        finally:
+            response.parts = whole
+    if isinstance(following, ModelRequestNode):
+        places = {call.tool_call_id: place for place, call in enumerate(response.tool_calls)}
+        parts = [*replayed.values(), *following.request.parts]
+        parts.sort(key=lambda part: places.get(getattr(part, "tool_call_id", ""), len(places)))
+        following.request.parts = parts
+    return following
 
 
 def _output_type(mind: Mind, form: Any, *, has_tools: bool) -> Any:

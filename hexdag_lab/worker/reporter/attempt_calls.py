@@ -43,7 +43,7 @@ from hexdag_lab.core.runs.model_calls import (
     Models,
 )
 from hexdag_lab.core.runs.shards import ItemLease
-from hexdag_lab.core.runs.steps import NO_STEPS, Arrival, Repeats, StepPlace
+from hexdag_lab.core.runs.steps import NO_STEPS, Arrival, Repeats, StepIntent, StepPlace
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.model_calls import sub_agents
 from hexdag_lab.model_calls.exchange import waking_together
@@ -142,6 +142,7 @@ class CallScope(StepTracker):
         has_priced_calls: Whether any of its calls has a known price.
         refusals: How often each request was refused, by its digest.
         askers: By the name of a tool, the speakers whose models have asked for it, the latest last.
+        settled_calls: As in the grant for its latest call of a model.
     """
 
     def __init__(
@@ -166,6 +167,7 @@ class CallScope(StepTracker):
         self.sub_agents: sub_agents.SubAgents | None = None  # until a model asks for a tool
         self.refusals: dict[str, int] = defaultdict(int)
         self.askers: dict[str, list[str]] = {}
+        self.settled_calls: tuple[StepIntent, ...] = ()
         # The scopes inside all tools of its root. Each lasts as long as a thread or a task can still use it.
         self._tool_scopes: set[ref[CallScope]] = set() if outer is None else outer._tool_scopes
         if outer is not None:
@@ -238,6 +240,7 @@ class AttemptCallHandle(AnyStepHandle, PaceableHandle):
         self.decision: Decision[MadeResponse | None] = Decision(scope.attempt.link.wait_in_place)
         self.intent: CallIntent | None = None
         self.place = "", 0  # the digest of its request, and its count
+        self.granted_key = ""  # the `step` of its grant
         self.sent_at = self.shown_at = 0.0
         if scope.item is not None and scope.attempt.of_map is not None:
             self.paced = PacedCall(scope.attempt.pacer, self.id, request, scope)
@@ -264,7 +267,7 @@ class AttemptCallHandle(AnyStepHandle, PaceableHandle):
 
     @property
     def key(self) -> str:
-        return "" if self.intent is None else self.intent.step
+        return "" if self.intent is None else self.granted_key or self.intent.step
 
     def show(self, response: ResponseReader) -> None:
         now = time.monotonic()
@@ -606,6 +609,7 @@ class AttemptCalls:
             place=scope.place,
             step=key,
             old_step=scope.old_key_of(*handle.place),
+            turn=intent.turn and scope.key_of(intent.turn, handle.place[1]),
         )
         return handle.intent
 
@@ -627,6 +631,7 @@ class AttemptCalls:
             return
         if handle.waits_for:
             self.waits.unpark(handle)
+        handle.granted_key, handle.scope.settled_calls = grant.step, grant.settled_calls
         if grant.kind == "send":
             self._in_flight.add(handle)
             handle.sent_at = time.monotonic()

@@ -17,13 +17,19 @@ from contextvars import ContextVar
 from functools import partial
 from typing import Any
 
-from hexdag_lab.core.runs.steps import CallReadiness, StepOutcome, Wake
+from hexdag_lab.core.runs.steps import CallReadiness, StepIntent, StepOutcome, Wake
 from hexdag_lab.support.step_handles import AnyStepHandle, Decision, StepHandle
 
 from .scope import StepScope
 
 WaitFor = Callable[[Future[None]], Awaitable[None]]
 """Waits in the way that suits a sync or an async tool."""
+
+#: The fields of an intent that depend on the tool's signature or code, and by which the lab recognises a call.
+_NAMING_FIELDS = (
+    *("key", "identity", "number", "digest", "arguments", "code", "fixed_code", "settings", "params", "shared_inputs"),
+    *("subject", "steady_subject", "injected", "injected_ids"),
+)
 
 _current: ContextVar[CallTurn | None] = ContextVar("hexdag_lab_turn", default=None)
 
@@ -74,6 +80,7 @@ class CallTurn:
         self.is_action: bool | None = None  # unknown until the tool is called, since `read_only=` may be a function
         self.handle: StepHandle | None = None
         self.outcome: StepOutcome | None = None
+        self.settled_as: StepIntent | None = None  # its step under an earlier version of the agent
         self.is_replay = self.is_skipped = False
         self.ended = Future[None]()
         self._begun = Future[None]()
@@ -127,6 +134,8 @@ class CallTurn:
 
     def announce(self, *, needs_vote: bool, **fields: Any) -> StepHandle:
         """Like `StepScope.announce`, with what the lab needs to know of its turn."""
+        if self.settled_as is not None:
+            fields |= {name: getattr(self.settled_as, name) for name in _NAMING_FIELDS}
         state = partial(self._state, needs_vote=needs_vote)
         self.handle = self.order.scope.announce(looks=self.order.looks, turn=state, needs_vote=needs_vote, **fields)
         if self.order.is_halted:  # `halt` may have missed this handle

@@ -144,6 +144,12 @@ class Invocation:
                 needs_vote = self._needs_vote()  # its `approve=` may read what those actions have changed
             handle = self._announce(calls, number, needs_vote=needs_vote, is_unreadable=is_unreadable)
             grant = await self._grant_for(handle)
+            if grant.kind == "run" and self._turn is not None and self._turn.settled_as is not None:
+                # The old name is only for a replay. What runs has to be announced as it is.
+                self._turn.settled_as = None
+                self._scope.abandon(handle)
+                self._scope.close(handle)
+                continue
             if grant.kind == "run":
                 runs += 1
                 warn_of_flagged_repeat(self._scope, self._name, self._identity.digest)

@@ -190,6 +190,8 @@ def _note_step(state: RunState, call: CallReservation, receipt: CallReceipt, ori
         return state
     progress = current.scope.progress.after_call(receipt, call.step, origin)
     scope = current.scope._replace(progress=progress)
+    if call.turn and receipt.is_replayable:
+        scope = scope._replace(turns=scope.turns.set(call.turn, (call.key, call.step)))
     has_rivals = current.has_open_steps()
     if receipt.replayed:
         scope = scope.after_replay(call.step, has_rivals=has_rivals)

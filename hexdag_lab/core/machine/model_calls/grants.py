@@ -21,6 +21,7 @@ from hexdag_lab.core.machine.queues.retries import replay_in_order
 from hexdag_lab.core.machine.queues.table import leased_case, version_at
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.machine.steps.changed_agents import as_first_asked, settled_calls, with_turn
 from hexdag_lab.core.machine.steps.passes import ScopePass, code_of, short_digest, stamp_of
 from hexdag_lab.core.machine.steps.replay_rules import RULES, RestartCounts, restart_between
 from hexdag_lab.core.machine.trials.rewind import RewoundPass
@@ -197,7 +198,7 @@ def grant_all(step: Step, report: CallReport, source: CallSource, limit: CallLim
         reservation = _reservation_for(state, intent, source, step.at)
         known = state.ledger.open.get(intent.id)
         if known is not None and _is_repeat(known, reservation):
-            grants.append(_grant_for(state, known))
+            grants.append(_grant_for_turn(state, intent, known, step.at))
             continue
         if (stop := _stop_for_caller(state, intent, reservation)) is not None:
             grants.append(stop)
@@ -214,7 +215,7 @@ def grant_all(step: Step, report: CallReport, source: CallSource, limit: CallLim
             # Otherwise no later intent depends on it.
             state = reserve(state, fitted)
         reservations.append(fitted)
-        grants.append(_grant_for(state, fitted))
+        grants.append(_grant_for_turn(state, intent, fitted, step.at))
     routes = _new_routes(state, report.routes)
     if reservations or routes:
         step.emit(ev.CallsReserved, reservations=tuple(reservations), routes=routes)
@@ -315,6 +316,14 @@ def _grant_for(state: RunState, reservation: CallReservation) -> CallGrant:
     return CallGrant("send")
 
 
+def _grant_for_turn(state: RunState, intent: CallIntent, reservation: CallReservation, now: float) -> CallGrant:
+    """Like `_grant_for`, with the old keys if another version of the caller's agent has got the answer."""
+    grant = _grant_for(state, reservation)
+    if not reservation.replays or reservation.step == intent.step or as_first_asked(state, reservation) != reservation:
+        return grant
+    return grant._replace(step=reservation.step, settled_calls=settled_calls(state, reservation, now))
+
+
 def _reservation_for(state: RunState, intent: CallIntent, source: CallSource, now: float) -> CallReservation:
     """Builds the reservation for an announced model call: its expected cost, or the recorded answer to replay."""
     source = replace(source, item=intent.item, agent=intent.agent, payer=intent.payer)
@@ -327,7 +336,7 @@ def _reservation_for(state: RunState, intent: CallIntent, source: CallSource, no
         reservation = replace(reservation, tokens=intent.tokens)
     if not intent.digest:
         return reservation
-    reservation = _with_key(state, reservation, intent)
+    reservation = with_turn(state, _with_key(state, reservation, intent), intent)
     if intent.old_step and not source.is_walker and reservation.key not in state.ledger.answers:
         reservation = _with_old_key(state, reservation, intent) or reservation
     rewound = RewoundPass.of(state, source.node, source.fence, intent.id) if state.trials else None
@@ -335,12 +344,13 @@ def _reservation_for(state: RunState, intent: CallIntent, source: CallSource, no
         return rewound.reservation_for(reservation)
     if source.is_walker and not intent.is_fresh and (replayed := replay_in_order(state, reservation, now)) is not None:
         return replayed
-    recorded = state.ledger.answers.get(reservation.key)
-    if recorded is None or intent.is_fresh or not state.ledger.models.replay:
+    if intent.is_fresh or not state.ledger.models.replay:
         return reservation
-    if not _is_replayed(state, recorded, reservation, now):
-        return reservation
-    return replace(reservation, amount=FREE, replays=recorded.call)
+    for call in filter(None, (as_first_asked(state, reservation), reservation)):
+        recorded = state.ledger.answers.get(call.key)
+        if recorded is not None and _is_replayed(state, recorded, call, now):
+            return replace(call, amount=FREE, replays=recorded.call)
+    return reservation
 
 
 def _is_replayed(state: RunState, recorded: RecordedAnswer, call: CallReservation, now: float) -> bool:

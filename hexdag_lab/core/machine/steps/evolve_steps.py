@@ -14,6 +14,7 @@ from hexdag_lab.core.runs.run import SETTLED, NodeState
 from hexdag_lab.core.runs.steps import StepOutcome
 
 from . import reworded as reworded_calls
+from .changed_agents import latest_answer
 from .passes import ScopePass
 from .record import MAX_EARLIER_ACTIONS, PassProgress, ScopeRecord, StepEntry, StepRecord
 from .unmarked_tools import after_announcement, after_receive, note_marked
@@ -147,6 +148,7 @@ def _entry_of(current: ScopePass, e: ev.StepReached) -> StepEntry:
         seq=e.seq,
         at=e.at,
         repeats=e.repeats,
+        answer=latest_answer(current) if e.step.looks else "",
     )
     if not e.replays:
         return entry

@@ -46,6 +46,7 @@ class StepEntry:
         new_key: For an inherited action, the id of its item's key, if that was renamed.
         ran_as: For the replay of an action that had other arguments, the call that really ran.
         repeats: The id of the try in doubt that it repeats unasked.
+        answer: In the task of an `LLMAgent`, the origin of the answer that has asked for it, alone or among others.
     """
 
     node: str
@@ -70,6 +71,7 @@ class StepEntry:
     new_key: str = ""
     ran_as: StepIntent | None = None
     repeats: str = ""
+    answer: str = ""
 
     @property
     def id(self) -> str:
@@ -219,6 +221,7 @@ class ScopeRecord(NamedTuple):
         arrivals: By key, for the steps that ran side by side. They follow from the events, also in old journals.
         votes: By the digest of a call, the steps in all passes that have waited for a vote on it, or used one.
         unrun: By `name_of_call`, the stamps of the calls that were not run because an action before them had failed.
+        turns: For each turn of an `LLMAgent`'s conversation, the key of its latest answer, and that of its step.
     """
 
     item: Any = None
@@ -239,6 +242,7 @@ class ScopeRecord(NamedTuple):
     arrivals: LayeredMap[Arrival] = LayeredMap({})
     votes: LayeredMap[tuple[str, ...]] = LayeredMap({})
     unrun: FrozenDict[RestartCounts] = FrozenDict()
+    turns: LayeredMap[tuple[str, ...]] = LayeredMap({})
 
     def name_of_call(self, key: str) -> str:
         """Identify a call by its key, and by the model's latest answer, which has asked for it among others."""
