@@ -17,6 +17,7 @@ from hexdag_lab.core.base.wording import shortened
 
 MAX_SAMPLE = 10_000  #: rows in which frequent values are counted
 MAX_FREQUENT = 5  #: values that are named of a column
+MIN_NUMBER_SHARE = 0.9  #: of the cells in a column of text, for it to be described as numbers
 MAX_CELL = 40  #: characters of a cell in a description
 MAX_SHOWN_CELL = 400  #: and in a result
 MAX_NAME = 120  #: characters of a column's name
@@ -147,10 +148,26 @@ def column_line(column: Column) -> str:
 def _frequent_values(sample: Sequence[Any]) -> str:
     counts = Counter(map(_brief, sample))  # as texts, since a cell may hold a list
     frequent = counts.most_common(MAX_FREQUENT)
-    if len(counts) > MAX_FREQUENT and frequent[0][1] == 1:
-        return "hardly any value twice"
-    more = " …" if len(counts) > MAX_FREQUENT else ""
-    return f"often {'|'.join(text for text, _ in frequent)}{more}"
+    if len(counts) <= MAX_FREQUENT:
+        return f"has {'|'.join(text for text, _ in frequent)}"
+    if _are_numbers_as_text(sample):  # a few stray cells have kept the column from being read as numbers
+        strays = [repr(text) for text, _ in counts.most_common() if not _is_number(text)]
+        return f"numbers as text, but also {'|'.join(strays[:MAX_FREQUENT])}" if strays else "numbers as text"
+    repeated = [text for text, count in frequent if count > 1]
+    return f"often {'|'.join(repeated)} …" if repeated else "hardly any value twice"
+
+
+def _are_numbers_as_text(sample: Sequence[Any]) -> bool:
+    numbers = sum(isinstance(value, str) and _is_number(value) for value in sample)
+    return numbers >= MIN_NUMBER_SHARE * len(sample)
+
+
+def _is_number(text: str) -> bool:
+    try:
+        float(text)
+    except ValueError:
+        return False
+    return True
 
 
 def array_summary(array: Any) -> str:

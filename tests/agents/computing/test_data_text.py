@@ -30,7 +30,7 @@ def as_polars(table):
 def test_a_table_has_its_columns_types_gaps_ranges_frequent_values_and_three_rows(convert):
     heading, region, units, day, *rows = describe_inputs({"sales": convert(sales_of(8))}).splitlines()
     assert heading.endswith("DataFrame, 8 rows")
-    assert region.endswith("often south|north|east")
+    assert region.endswith("has south|north|east")
     assert units.lower() == "units float64, 2 missing, 1 to 40"
     assert day.endswith("2026-01-01 to 2026-01-04")
     assert rows == ["region,units,day", "north,3,2026-01-01", "south,40,2026-01-02", "south,nan,2026-01-03"]
@@ -85,7 +85,7 @@ def test_a_short_result_is_whole_whatever_pandas_would_print():
         (pd.DataFrame([[1, 2]], columns=["a", "a"]), "a int64, 1 to 1\na int64, 2 to 2"),
         (pd.DataFrame({"<b>x</b>\n": [1]}), r"'<b>x</b>\n' int64"),
         (pd.DataFrame({("a", "b"): [1]}), "('a', 'b') int64"),
-        (pd.DataFrame({"a": [[1], {"b": 2}, None, object()]}), "1 missing, often [1]|{'b': 2}|object"),
+        (pd.DataFrame({"a": [[1], {"b": 2}, None, object()]}), "1 missing, has [1]|{'b': 2}|object"),
         (pd.DataFrame({"a": pd.array([None, None], "Int64")}), "a Int64, 2 missing"),
         (pd.DataFrame({"a": ["x" * 10**6]}), "xxx…"),
         (pd.Series([1], index=pd.Index(["n"], name="region")), "(index) region"),
@@ -117,3 +117,17 @@ print(describe_inputs({"a": set("abcdef"), "b": object(), "c": pd.DataFrame({"w"
 """
     first, second = (subprocess.check_output([sys.executable, "-c", code], text=True) for _ in range(2))
     assert first == second
+
+
+@pytest.mark.parametrize(
+    ("cells", "facts"),
+    [
+        ([*map(str, range(30)), "undefined"], "numbers as text, but also 'undefined'"),
+        ([*map(str, range(30))], "numbers as text"),
+        (["a", "a", *"bcdefg"], "often a …"),
+        (["male", "male", "female", "0"], "has male|female|0"),
+    ],
+)
+def test_a_column_of_text_shows_its_stray_cells_and_calls_no_single_value_frequent(cells, facts):
+    column = describe_inputs({"table": pd.DataFrame({"cells": cells})}).splitlines()[1]
+    assert column.endswith(f", {facts}")
