@@ -41,4 +41,4 @@ def _result(seen: AssistantView, proposal: Proposal) -> Preview:
     preview = proposed_result(seen.view.state, proposal, reader_of(seen.view))
     if preview.kind == "none":  # its text is the lab's own
         return preview
-    return seen.visible_part(proposal.node, preview)
+    return seen.visible_part(proposal.answered_node, preview)

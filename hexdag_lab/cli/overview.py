@@ -19,7 +19,7 @@ TASKS = {
     "Work with a queue": "add cases rate test health",
     "Review and decide": "inbox vote answer tell steer try pull judge trust simulate-votes",
     "Run a graph": "demo new run serve runs attach retry rerun run-stale set-result revert finish",
-    "Read what has happened": "steps items conversation calls diff compare code story replay audit",
+    "Read what has happened": "result steps items conversation calls diff compare code story replay audit",
     "Check and improve a prompt or a notebook": "check improve history experiments submit finish-study "
     "stop-study extend-study stop-experiment discard",
     "Work in a team": "invite note flag unflag leave-study",

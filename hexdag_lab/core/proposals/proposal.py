@@ -520,7 +520,7 @@ class Proposal:
         if self.raises is not None:
             return BudgetIncrease(self.increase)
         if self.is_answer:
-            return AnswerSubject(self.node)
+            return AnswerSubject(self.answered_node)
         return GraphChange(self.changeset, self.fix)
 
     @property

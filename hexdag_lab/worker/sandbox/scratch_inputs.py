@@ -32,8 +32,8 @@ def prepare_input(name: str, value: Any, task: Task, services: WorkerServices) -
         return cached
     try:
         made = original(value)
-        is_large = isinstance(made, Original) and made.size >= SMALLEST
-        return _shared(name, made.sealed() if is_large else None) or ScratchInput(made.kept())
+        sealed = made.sealed() if isinstance(made, Original) and made.size >= SMALLEST else None
+        return _shared(name, sealed) or ScratchInput(made.kept())
     except SchemaError as error:
         raise SchemaError(f"the input {name} cannot be sent to it: {error}") from error
 

@@ -63,12 +63,6 @@ dag = hx.Dag.of(total, report)
 '''
 
 
-@pytest.fixture
-def lab():
-    with hx.Lab(pool="inline", store="memory://") as lab:
-        yield lab
-
-
 def results_without_agents(path):
     names = runpy.run_path(str(path))
     dag = names["dag"] if "dag" in names else hx.Dag.of(names["answer"])  # the file of a goal has no graph

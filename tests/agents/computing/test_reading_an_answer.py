@@ -28,9 +28,8 @@ def store(tmp_path):
 
 
 @pytest.fixture
-def lab(store):
-    with hx.Lab(pool="inline", store=store) as lab:
-        yield lab
+def lab_options(store):
+    return {"store": store, "owner": None}
 
 
 def load(extra=0):

@@ -92,7 +92,8 @@ def sentence(event: ev.AnyEvent, node: str | None = None, *, proposals: Mapping[
         return safe_line(f"{event.node} lacks the money for a call that may cost {dollars(event.amount)}")
     if isinstance(event, ev.BudgetRenewed | ev.BudgetRaised):
         return _about_budget(event, proposals)
-    if (text := _about_answer(event, proposals.get(event.proposal or ""))) is not None:
+    named_proposal = proposals.get(event.proposal) if isinstance(event.proposal, str) else None
+    if (text := _about_answer(event, named_proposal)) is not None:
         return safe_line(text)
     if isinstance(event, ev.VersionCommitted):
         event = replace(event, by=made_by(event.by, proposals.get(event.proposal)))

@@ -81,7 +81,7 @@ def module_text(
     lacks: Iterable[str],
     files: Iterable[str],
     earlier: FunctionText | None,
-    as_function: AnswerAsFunction,
+    as_function: AnswerAsFunction = lambda name, **_: None,
 ) -> ExportedModule:
     """Return a module that defines `dag`.
 
@@ -92,7 +92,7 @@ def module_text(
         lacks: What the module lacks for other reasons than its code.
         files: The files that the nodes have read.
         earlier: Finds the functions of nodes that earlier releases have stored.
-        as_function: Makes an ordinary function of an agent's answer.
+        as_function: Makes an ordinary function of an agent's answer. By default, its node stays a task.
     """
     upstream_first = sorted(dag, key=lambda name: (dag.level(name), natural(name)))
     entries = _with_answers_as_functions([dag.entries[name] for name in upstream_first], as_function)
