@@ -33,8 +33,9 @@ from hexdag_lab.serialization.original import plain_original
 from hexdag_lab.serialization.picture import Picture
 from hexdag_lab.serialization.preview import preview_of
 from hexdag_lab.worker.context import CodeBlob, RunContext
+from hexdag_lab.worker.files.watch import with_declared_files
 from hexdag_lab.worker.sandbox.answers import call_answer
-from hexdag_lab.worker.sandbox.scratch import SandboxFault, Scratch
+from hexdag_lab.worker.sandbox.scratch import Outcome, SandboxFault, Scratch
 from hexdag_lab.worker.services import WorkerServices
 from hexdag_lab.worker.steps.tool import tool
 
@@ -162,7 +163,7 @@ class Tries:
             text = prompts.CALL_FAILS.format(name=name, error=error)
             return TryRecord(text=text, pictures=[], source=source, outcome=text, tried=None)
         text = prompts.VALUE.format(name=name, value=framed_whole(value_text(outcome.value), PYTHON))
-        tried = encode(self._stored(outcome.value, outcome.seconds))
+        tried = encode(self._stored(outcome))
         return TryRecord(text=text, pictures=pictures_in(outcome.value), source=source, outcome=text, tried=tried)
 
     def _unknown_parameters(self, source: str) -> list[str]:
@@ -170,12 +171,13 @@ class Tries:
         required = [each.name for each in parameters if not each.has_default and each.kind != Parameter.VAR_KEYWORD]
         return [name for name in required if name not in self._variables]
 
-    def _stored(self, value: Any, seconds: float) -> Tried:
+    def _stored(self, outcome: Outcome) -> Tried:
         """Store a result as its node would, so that a yes can keep it."""
-        original = plain_original(value)
+        original = plain_original(outcome.value)
         result = original.kept() if original.size <= values.INLINE else stored.write(original, self._keep)
-        preview = stored.keep(preview_of(value)._asdict(), self._keep)
-        return Tried(NodeState.SUCCEEDED, 0, seconds=seconds, result=result, preview=preview)
+        preview = stored.keep(preview_of(outcome.value)._asdict(), self._keep)
+        files = with_declared_files(self._ctx.task, outcome.files)
+        return Tried(NodeState.SUCCEEDED, 0, seconds=outcome.seconds, result=result, preview=preview, files=files)
 
     def _keep(self, data: bytes) -> str:
         if self._services.keep is not None:

@@ -191,6 +191,11 @@ _active: set[Accesses] = set()
 _threads: WeakKeyDictionary[threading.Thread, ref[Accesses]] = WeakKeyDictionary()
 
 
+def current_accesses() -> Accesses | None:
+    """Return those of the attempt that is running in this context."""
+    return _current.get()
+
+
 @cache
 def _install() -> None:
     from multiprocessing.connection import Connection

@@ -21,7 +21,7 @@ from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.files import NO_FILES, PATTERNS, Files, Stamp, StampKind
 from hexdag_lab.core.runs.surroundings import RunNotice
 
-from .audit_hook import Accesses
+from .audit_hook import Accesses, current_accesses
 from .mentions import Mentions, mentions_of
 from .stamps import (
     MOST_STAMPS,
@@ -237,6 +237,7 @@ class Watch(CallWatch):
     def __init__(self, task: Task, warn: Callable[[RunNotice], None], *, own_process: bool) -> None:
         super().__init__(task.files, own_process=own_process)
         self._task, self._warn, self._failed = task, warn, False
+        self.sandbox_files: Files | None = NO_FILES  #: what the code of an agent that computes has read
 
     def expect(self, fn: Any, arguments: Mapping[str, Any]) -> None:
         """Note the files that a call mentions, before it is made."""
@@ -247,6 +248,9 @@ class Watch(CallWatch):
 
     def files(self) -> Files | None:
         """The files that the attempt has read; None if they cannot be watched."""
+        if self._task.computation is not None and self._task.failure is None:
+            # What this process has read for such a node only serves the sandbox and the model.
+            return with_declared_files(self._task, self.sandbox_files)
         site = self._task.site
         if site is None or self._failed:
             return None
@@ -271,6 +275,28 @@ class Watch(CallWatch):
     def _fail(self) -> None:
         self._failed = True
         _log.warning("the files of %s are not watched", self._task.node, exc_info=True)
+
+
+def note_sandbox_files(files: Files | None) -> None:
+    """Tell the watch of the current attempt which files its result was made of in the sandbox."""
+    watch = current_accesses()
+    if isinstance(watch, Watch):
+        watch.sandbox_files = files
+
+
+def with_declared_files(task: Task, files: Files | None) -> Files | None:
+    """Return the files that a sandbox has read, with those of the node's `files=`; None if they cannot be watched."""
+    site = task.site
+    if site is None or files is None:
+        return None
+    if not (files.stamps or task.files):
+        return NO_FILES
+    if socket.gethostname() != site.host:
+        return None
+    disk, folder = Disk(site), working_directory()
+    declared = stamps_of(CallWatch(task.files, own_process=False).reads(disk), folder, disk)
+    stamps = {(stamp.path, stamp.kind): stamp for stamp in (*declared, *files.stamps)}
+    return Files(tuple(stamps[key] for key in sorted(stamps)), folder, site.host, site.home)
 
 
 def stamps_of(reads: Mapping[FileRead, bool], folder: str, disk: Disk) -> tuple[Stamp, ...]:

@@ -13,6 +13,7 @@ from hexdag_lab.core.dag.code.proposed_text.answer_function import parameters_in
 from hexdag_lab.core.dag.tasks import do_task
 from hexdag_lab.worker.code_inputs import holds_secret, variable_names
 from hexdag_lab.worker.context import RunContext, context
+from hexdag_lab.worker.files.watch import note_sandbox_files
 from hexdag_lab.worker.services import current_services
 
 from .scratch import Outcome, Scratch
@@ -29,6 +30,7 @@ def run_answer(inputs: dict[str, Any]) -> Any:
     if outcome.error:
         fix = f"run.steer({ctx.node!r}, 'Repair the code, so that it works on the present data')"
         raise NoRetry(SchemaError(f"the code of {ctx.node} has failed:\n{outcome.error}\nTo ask for a repair: {fix}"))
+    note_sandbox_files(outcome.files)
     return outcome.value
 
 

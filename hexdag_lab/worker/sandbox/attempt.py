@@ -212,7 +212,7 @@ class ConfinedAttempt:
         measure, result = self._measure(reply, shown.get("metrics", {})), self._result(reply)
         preview, output = self._display(shown), self._output(reply.output)
         fingerprint = None if reply.report.fingerprint is None else Fingerprint(*reply.report.fingerprint)
-        files = self._files(reply, f"{got.folder}/root")
+        files = self.files_read(reply, got)
         succeeded = ms.Succeeded(
             time.time(),
             task.node,
@@ -359,14 +359,15 @@ class ConfinedAttempt:
             )
         return self._stored(codec, data)
 
-    def _files(self, reply: ChildReply, stand_in: str) -> Files | None:
+    def files_read(self, reply: ChildReply, got: Exchanged) -> Files | None:
         """The files that the result was made of. The lab will look at them, so the child can name only its own."""
-        site, folder = self._task.site, self._confined.directory
+        site, folder = self._task.site, self._directory
         readable = None if self._withheld is None else self._withheld.readable
         if readable is not None and not readable.spelled:
             return NO_FILES
         if reply.report.stamps is None or site is None:
             return None
+        stand_in = f"{got.folder}/root"
         stamps = [Stamp(path.removeprefix(stand_in), *rest) for path, *rest in reply.report.stamps]
         kept = tuple(stamp for stamp in stamps if readable is None or readable.covers(str(Path(folder, stamp.path))))
         return Files(kept, folder, site.host, site.home) if kept else NO_FILES

@@ -24,6 +24,7 @@ from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.wiring import MANY
 from hexdag_lab.core.runs.attempt import Input, Task
 from hexdag_lab.core.runs.failure import Failure
+from hexdag_lab.core.runs.files import Files
 from hexdag_lab.core.runs.sandbox import Confined, describe_denials, sandbox_that_allows
 from hexdag_lab.pickling.ship import pack
 from hexdag_lab.serialization import plain
@@ -60,6 +61,7 @@ class Outcome(NamedTuple):
     value: Any
     error: str  #: empty if it has ended well
     seconds: float
+    files: Files | None  #: those that the code has read; None if it has failed, or they were not watched
 
 
 class Scratch:
@@ -170,17 +172,18 @@ class Scratch:
             raise self._fault("the process that supervises the sandbox has died; run the node again")
         reply = reply_of(got)
         output = got.printed.json().encode() if reply is None else reply.output
-        value = None
+        value = files = None
         if reply is None:
             error = self._why_stopped(got, attempt.memory)
         elif reply.report.end == "succeeded":
             value, error = _value_in(reply)
+            files = attempt.files_read(reply, got)
         else:
             error = self._error_in(reply, got, attempt)
         if error and is_disk_full():
             raise self._fault("its temporary folder is full; free some space, and run the node again")
         seconds = got.seconds if reply is None else min(reply.report.seconds, got.seconds)
-        return Outcome(*_prints_and_plots(output), value, error, seconds)
+        return Outcome(*_prints_and_plots(output), value, error, seconds, files)
 
     def _why_stopped(self, got: Exchanged, memory: int) -> str:
         seconds = self._computation.seconds
