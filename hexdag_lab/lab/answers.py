@@ -16,6 +16,7 @@ from hexdag_lab.runtime.publish.run_view import RunView
 
 from . import runs
 from .connection.connection import Connection
+from .kernel import run_variable
 from .results import warn_each_time
 
 
@@ -28,14 +29,16 @@ def words_of(state: RunState, name: str, result: Any) -> str:
         return spec.answer.words
     if spec.agent is not None and isinstance(result, str):
         return result
-    fix = f"run.result({name!r}) has its value; only an LLMAgent with python=True explains a result"
+    run = run_variable(state.run)
+    fix = f"{run}.result({name!r}) has its value; only an LLMAgent with python=True explains a result"
     raise Refused(f"no agent has answered {name} in words", rule="no-answer", fix=fix)
 
 
 def _how_to_renew(state: RunState, name: str) -> str:
+    run = run_variable(state.run)
     if is_set_by_hand(state.nodes[name]):  # such a node takes no note
-        return f"its result was set by hand, and run.rerun({name!r}) computes it again"
-    return f"to ask for new words, call run.steer({name!r}, {NEW_WORDS!r})"
+        return f"its result was set by hand, and {run}.rerun({name!r}) computes it again"
+    return f"to ask for new words, call {run}.steer({name!r}, {NEW_WORDS!r})"
 
 
 def view_with_conversation(connection: Connection, view: RunView, name: str) -> RunView:

@@ -22,6 +22,7 @@ from numbers import Integral
 from typing import Any, NamedTuple
 
 from hexdag_lab.core.base.errors import HexdagError, NoRetry, Refused, SchemaError
+from hexdag_lab.core.dag.answer import steer_call
 from hexdag_lab.core.dag.node import DIGEST, SOURCE, TEXT_PARAMS
 from hexdag_lab.core.dag.wiring import MANY
 from hexdag_lab.core.machine import messages as ms
@@ -537,7 +538,7 @@ def _call_node(
     if task.failure is not None:  # the node has failed for good, and this attempt is only for `on_error`
         return _call_on_error(loaded, task, arguments, ctx, services)
     if task.computation is not None and task.computation.refusal:
-        fix = f'to get another, say what you want: run.steer({task.node!r}, "…")'
+        fix = f"to get another, say what you want: {steer_call(task.run, task.node)}"
         raise NoRetry(Refused(task.computation.refusal, rule="answer", fix=fix))
     watch.expect(loaded.fn, arguments)  # notes the files that the code and the arguments mention
     offer_helpers(loaded.fn)  # lets the processes that the node starts find its helper functions

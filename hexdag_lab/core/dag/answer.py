@@ -29,6 +29,11 @@ NO_FENCE = -1  #: marks an input that no result equals
 MAX_ANSWERS = 3  #: that agents may send back, before the owner decides
 
 
+def steer_call(run: str, node: str, note: str = "…") -> str:
+    """Return the call that sends a note, for an error. It names the run, since the user's `run` may be another."""
+    return f"lab.attach({run!r}).steer({node!r}, {note!r})"
+
+
 class InputMark(NamedTuple):
     """Identifies the value of one input. An upstream's result has no digest until it is stored, but it has a fence."""
 

@@ -23,7 +23,7 @@ from hexdag_lab.core.base.errors import NoRetry, SchemaError
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.secrets import masked_text
 from hexdag_lab.core.base.wording import shortened
-from hexdag_lab.core.dag.answer import Answer, notes_digest, text_digest
+from hexdag_lab.core.dag.answer import Answer, notes_digest, steer_call, text_digest
 from hexdag_lab.core.dag.code.proposed_text.answer_function import python_name
 from hexdag_lab.core.dag.tasks import TEXT, TITLE, do_task
 from hexdag_lab.core.runs.attempt import Spending
@@ -178,7 +178,7 @@ class Analysis:
             return prompts.PRESENT_CODE_FAILS
         if self._present is not None:  # words must not take the place of a value that the nodes below compute with
             problem = f"the code of {self._ctx.node} fails on its inputs, and {self._agent.agent} has not repaired it"
-            fix = f"say what has changed, with run.steer({self._ctx.node!r}, …)"
+            fix = f"say what has changed, with {steer_call(self._ctx.task.run, self._ctx.node)}"
             raise NoRetry(SchemaError(f"{problem}; {fix}"))
         if not may_remind:
             return ""
@@ -197,7 +197,7 @@ class Analysis:
             with suppress(ValidationError):
                 return adapter.validate_python(words)
         problem = f"{self._agent.agent} has defined no function, and its reply {shortened(words, MAX_QUOTED)!r}"
-        fix = f"ask for code with run.steer({self._ctx.node!r}, …), or use a stronger model"
+        fix = f"ask for code with {steer_call(self._ctx.task.run, self._ctx.node)}, or use a stronger model"
         raise SchemaError(f"{problem} does not fit the return type {inspect.formatannotation(kind)}; {fix}")
 
     # -- the answer

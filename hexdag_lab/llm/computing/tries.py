@@ -134,7 +134,8 @@ class Tries:
 
     def _run(self, code: str) -> TryRecord:
         outcome = self._scratch.run_cell(code)
-        output = "\n".join(cut(text.rstrip(), MAX_PRINTED) for text in (outcome.printed, outcome.error) if text.strip())
+        texts = (outcome.printed, outcome.traceback)
+        output = "\n".join(cut(text.rstrip(), MAX_PRINTED) for text in texts if text.strip())
         step = TryRecord(text="", pictures=[], source=None, outcome="", tried=None)
         source = function_in(code, self._ctx.node)
         if outcome.error and tries_to_define(code, self._ctx.node):
@@ -159,7 +160,7 @@ class Tries:
             return TryRecord(text=text, pictures=[], source=source, outcome=text, tried=None)
         outcome = call_answer(self._ctx, self._scratch, source)
         if outcome.error:
-            error = framed_whole(masked_text(cut(outcome.error, MAX_PRINTED)), PYTHON)
+            error = framed_whole(masked_text(cut(outcome.traceback, MAX_PRINTED)), PYTHON)
             text = prompts.CALL_FAILS.format(name=name, error=error)
             return TryRecord(text=text, pictures=[], source=source, outcome=text, tried=None)
         text = prompts.VALUE.format(name=name, value=framed_whole(value_text(outcome.value), PYTHON))

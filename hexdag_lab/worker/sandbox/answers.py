@@ -4,19 +4,25 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from contextlib import suppress
+from dataclasses import replace
 from typing import Any, get_type_hints
 
 from pydantic import ConfigDict, PydanticUserError, TypeAdapter, ValidationError
 
 from hexdag_lab.core.base.errors import NoRetry, SchemaError
+from hexdag_lab.core.base.secrets import masked_text
+from hexdag_lab.core.dag.answer import steer_call
 from hexdag_lab.core.dag.code.proposed_text.answer_function import parameters_in, python_name
 from hexdag_lab.core.dag.tasks import do_task
 from hexdag_lab.worker.code_inputs import holds_secret, variable_names
 from hexdag_lab.worker.context import RunContext, context
+from hexdag_lab.worker.failures import ExplainedFailure, failure_of
 from hexdag_lab.worker.files.watch import note_sandbox_files
 from hexdag_lab.worker.services import current_services
 
 from .scratch import Outcome, Scratch
+
+REPAIR = "Repair the code, so that it works on the present data"  #: the note that is offered if the code fails
 
 
 def run_answer(inputs: dict[str, Any]) -> Any:
@@ -28,8 +34,9 @@ def run_answer(inputs: dict[str, Any]) -> Any:
     scratch = Scratch(ctx.task, current_services.get(), inputs_for_code(ctx, inputs))
     outcome = call_answer(ctx, scratch, ctx.task.computation.answer.source)
     if outcome.error:
-        fix = f"run.steer({ctx.node!r}, 'Repair the code, so that it works on the present data')"
-        raise NoRetry(SchemaError(f"the code of {ctx.node} has failed:\n{outcome.error}\nTo ask for a repair: {fix}"))
+        fix = steer_call(ctx.task.run, ctx.node, REPAIR)
+        error = SchemaError(f"the code of {ctx.node} has failed: {outcome.error}; to ask for a repair, call {fix}")
+        raise ExplainedFailure(replace(failure_of(NoRetry(error)), trace=masked_text(outcome.trace)))
     note_sandbox_files(outcome.files)
     return outcome.value
 

@@ -19,6 +19,7 @@ from typing import Any, NamedTuple
 
 from hexdag_lab.core.base.errors import HexdagError, NoRetry, SchemaError
 from hexdag_lab.core.base.wording import size
+from hexdag_lab.core.dag.answer import steer_call
 from hexdag_lab.core.dag.answer_places import refusal_of_place
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.wiring import MANY
@@ -60,8 +61,14 @@ class Outcome(NamedTuple):
     plots: tuple[Picture, ...]
     value: Any
     error: str  #: empty if it has ended well
+    trace: str  #: the lines of the code that have led to the error
     seconds: float
     files: Files | None  #: those that the code has read; None if it has failed, or they were not watched
+
+    @property
+    def traceback(self) -> str:
+        """The error after its trace, as Python prints it."""
+        return self.trace + self.error
 
 
 class Scratch:
@@ -100,7 +107,7 @@ class Scratch:
         text = f"{node} needs a sandbox for the code of {agent}, and worker {self._services.worker} has none: {cause}"
         fix = f"Use workers on Linux 5.13 or later, or add {agent} with sandbox=False, which runs its code unconfined"
         if self._computation.is_answered:  # an answer keeps its sandbox
-            fix += f". Then ask for a new answer: run.steer({node!r}, 'Answer again')"
+            fix += f". Then ask for a new answer: {steer_call(self._task.run, node, 'Answer again')}"
         raise NoRetry(SandboxFault(f"{text}. {fix}"))
 
     # -- to the child
@@ -173,17 +180,18 @@ class Scratch:
         reply = reply_of(got)
         output = got.printed.json().encode() if reply is None else reply.output
         value = files = None
+        trace = ""
         if reply is None:
             error = self._why_stopped(got, attempt.memory)
         elif reply.report.end == "succeeded":
             value, error = _value_in(reply)
             files = attempt.files_read(reply, got)
         else:
-            error = self._error_in(reply, got, attempt)
+            error, trace = self._error_in(reply, got, attempt)
         if error and is_disk_full():
             raise self._fault("its temporary folder is full; free some space, and run the node again")
         seconds = got.seconds if reply is None else min(reply.report.seconds, got.seconds)
-        return Outcome(*_prints_and_plots(output), value, error, seconds, files)
+        return Outcome(*_prints_and_plots(output), value, error, trace, seconds, files)
 
     def _why_stopped(self, got: Exchanged, memory: int) -> str:
         seconds = self._computation.seconds
@@ -195,19 +203,19 @@ class Scratch:
             return f"MemoryError: the code has run out of memory, and was stopped at {size(memory)}; {fix}"
         return str(failure_without_reply(got, seconds, memory, ""))
 
-    def _error_in(self, reply: ChildReply, got: Exchanged, attempt: ConfinedAttempt) -> str:
-        """Return the error that the code has raised, with what the sandbox has denied it."""
+    def _error_in(self, reply: ChildReply, got: Exchanged, attempt: ConfinedAttempt) -> tuple[str, str]:
+        """Return the error that the code has raised, with what the sandbox has denied it, and its trace."""
         failure = reply.report.failure(None)
-        denials = attempt.denials(got, Failure("Error", failure.message), reply.output)
+        denials = attempt.denials(got, Failure("Error", failure.message, failure.trace), reply.output)
         advice = ""
         if denials:
             advice = f"; {describe_denials(denials)}"
             if wider := sandbox_that_allows(denials, self._computation.sandbox):
                 advice += f", which only the owner can allow, with the agent's sandbox={wider}"
         if failure.kind == CODE_ERROR:
-            return failure.message + advice
+            return failure.message + advice, failure.trace
         if "MemoryError" in failure.types:
-            return str(failure)
+            return str(failure), ""
         raise self._fault(_why_not_begun(failure.message, advice))
 
     def _fault(self, reason: str) -> SandboxFault:

@@ -82,18 +82,20 @@ def _describing_errors() -> Iterator[None]:
     try:
         yield
     except BaseException as error:
-        raise ExplainedFailure(Failure(CODE_ERROR, _describe(error))) from None
+        raise ExplainedFailure(_describe(error)) from None
 
 
-def _describe(error: BaseException) -> str:
-    """Return an error after the lines of the agent's own code that have led to it."""
+def _describe(error: BaseException) -> Failure:
+    """Return an error with the lines of the agent's own code that have led to it."""
     failure = failure_of(error)
     own_parts = [part for part in frames_in(failure.trace) if f'"{FILE}"' in part or not FRAME.match(part)]
     trace = "".join(own_parts)[-MAX_TRACE:]
     if isinstance(error, SyntaxError) and error.filename == FILE and error.text:
         trace += f'  File "{FILE}", line {error.lineno}\n    {error.text.strip()[:MAX_MESSAGE]}\n'
     if isinstance(error, SystemExit):
-        return f"{trace}SystemExit: the code has called exit({failure.message[:100]}); let it run to its end instead"
-    if isinstance(error, MemoryError):
-        return f"{trace}MemoryError: {failure.message[:MAX_MESSAGE] or 'the code has run out of memory'}; use less"
-    return f"{trace}{str(failure)[:MAX_MESSAGE]}"
+        message = f"SystemExit: the code has called exit({failure.message[:100]}); let it run to its end instead"
+    elif isinstance(error, MemoryError):
+        message = f"MemoryError: {failure.message[:MAX_MESSAGE] or 'the code has run out of memory'}; use less"
+    else:
+        message = str(failure)[:MAX_MESSAGE]
+    return Failure(CODE_ERROR, message, trace)

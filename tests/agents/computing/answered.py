@@ -1,5 +1,6 @@
 """A run whose task `answer` has been answered, for the tests of what happens afterwards."""
 
+import re
 import warnings
 
 import hexdag_lab as hx
@@ -31,7 +32,7 @@ def explained(run, node="answer"):
     return words, "".join(str(one.message) for one in warned if one.category is hx.StaleWarning)
 
 
-def follow(advice, run):
-    """Make the last call of `run` that a message offers."""
-    call = advice[advice.rindex("run.") :]
-    eval(call[: call.index(")") + 1], {"run": run})
+def follow(advice, lab):
+    """Make the call that a message offers, as a user who pastes it."""
+    [call] = re.findall(r"lab\.attach\([^)]*\)\.\w+\([^)]*\)", advice)
+    eval(call, {"lab": lab})

@@ -1,5 +1,7 @@
 """New data, a rerun or an edit run an answer's code again, without a model, and mark words that no longer fit."""
 
+from types import SimpleNamespace
+
 import pytest
 
 import hexdag_lab as hx
@@ -39,7 +41,7 @@ def test_a_fork_with_new_inputs_asks_no_model_and_its_warning_leads_to_new_words
         assert (dict(fork.wait(120)), len(server.asked)) == ({"answer": 9, "doubled": 18}, 2)
         words, warning = explained(fork)
         assert (words, "earlier data" in warning) == (WORDS, True)
-        follow(warning, fork)
+        follow(warning, lab)
         assert (fork.wait(120)["answer"], explained(fork)) == (9, ("Nine units were sold.", ""))
         assert explained(run) == (WORDS, "")
 
@@ -69,15 +71,18 @@ def test_the_error_for_a_lost_column_leads_to_a_repair_whose_tries_see_the_new_t
     look = python("print('columns:', *sales.columns)")
     repair = python(TOTAL.replace("units", "pieces"))
     server = add_analyst(lab, serve, look, python(TOTAL), WORDS, look, repair, "Nine pieces.")
-    run = lab.start(hx.Dag.of(sales, question()))
+    run = lab.start(hx.Dag.of(sales, question(retries=1)))
     run.wait(120)
     run.set_result("sales", sales_of(4, 5).rename(columns={"units": "pieces"}))
     run.run_stale()
     with pytest.raises(hx.RunFailed, match="KeyError") as failed:
         run.wait(120)
     assert len(server.asked) == 3
-    text = str(failed.value)
-    follow(text[: text.index(")", text.index("run.steer")) + 1], run)
+    failure = run.state.nodes["answer"].failure
+    assert failure.message.startswith("the code of answer has failed: KeyError: 'units'; to ask for a repair")
+    assert "sales['units'].sum()" in failure.trace
+    assert failure.final
+    follow(str(failed.value), lab)
     assert (run.wait(120)["answer"], explained(run)) == (9, ("Nine pieces.", ""))
     assert "columns: region pieces" in server.asked[4].prompt
 
@@ -124,7 +129,7 @@ def test_a_result_that_is_set_by_hand_marks_the_words_until_the_code_runs_again(
     run, server = answered(lab, serve)
     run.set_result("answer", 7)
     assert run.wait(120)["answer"] == 7
-    follow(explained(run)[1], run)
+    follow(explained(run)[1], lab)
     assert (run.wait(120)["answer"], explained(run), len(server.asked)) == (6, (WORDS, ""), 2)
 
 
@@ -162,3 +167,13 @@ def test_a_goals_task_gets_the_new_inputs_of_a_fork(lab, serve):
     fork = run.fork(inputs={"sales": sales_of(4, 5)})
     assert (fork.wait(120)["answer"], len(server.asked)) == (9, 2)
     assert list(fork.inputs("answer")["sales"].units) == [4, 5]
+
+
+def test_the_warning_names_the_variable_that_holds_the_fork(lab, serve, monkeypatch):
+    run, _ = answered(lab, serve)
+    march = run.fork(inputs={"sales": sales_of(4, 5)})
+    march.wait(120)
+    shell = SimpleNamespace(user_ns={"run": run, "march": march})
+    monkeypatch.setattr("hexdag_lab.lab.kernel.current_shell", lambda: shell)
+
+    assert "call march.steer('answer'" in explained(march)[1]

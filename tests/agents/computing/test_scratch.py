@@ -70,13 +70,13 @@ def test_an_error_has_the_lines_of_the_code_and_none_of_a_library():
     outcome = tried("print('before')\ndef total():\n    return sales['unit']\ntotal()", {"sales": sales_of(1)})
 
     assert outcome.printed == "before\n"
-    assert "line 3, in total\n    return sales['unit']" in outcome.error
+    assert "line 3, in total\n    return sales['unit']" in outcome.traceback
     assert outcome.error.endswith("KeyError: 'unit'")
-    assert "site-packages" not in outcome.error
+    assert "site-packages" not in outcome.traceback
 
 
 def test_a_syntax_error_has_its_line():
-    assert "line 2\n    total = = 1\nSyntaxError" in tried("pass\ntotal = = 1").error
+    assert "line 2\n    total = = 1\nSyntaxError" in tried("pass\ntotal = = 1").traceback
 
 
 @pytest.mark.parametrize(
