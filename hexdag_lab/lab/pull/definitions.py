@@ -7,6 +7,7 @@ import io
 import tokenize
 from contextlib import suppress
 
+from hexdag_lab.core.dag.code.display.exported_answers import heading_length
 from hexdag_lab.core.dag.code.source.pieces import Piece, identity_of
 from hexdag_lab.core.dag.code.syntax import (
     Function,
@@ -40,8 +41,14 @@ def overwritten(project: Project, place: Position, text: str) -> Project:
         else:
             first = (old.decorator_list[kept - 1].end_lineno or 0) + 1 if kept else first
             start = written[0].lineno - 1 if written else new.lineno - 1
-    comments = [line for line in lines[: first_line(new) - 1] if line.strip() not in cell.text]
-    return project.with_lines(cell, first, last_line(old, cell.lines), "".join(comments + lines[start:]), place.indent)
+    comments, top = lines[: first_line(new) - 1], first_line(old) - 1
+    old_heading, new_heading = heading_length(cell.lines[:top]), heading_length(comments)
+    if old_heading and new_heading:  # an answer has one question and one author
+        lead = [*comments[-new_heading:], *cell.lines[top : first - 1]]
+        first = top - old_heading + 1
+    else:
+        lead = [line for line in comments if line.strip() not in cell.text]
+    return project.with_lines(cell, first, last_line(old, cell.lines), "".join(lead + lines[start:]), place.indent)
 
 
 def renamed(text: str, name: str) -> str:

@@ -30,8 +30,10 @@ class _Replacement(NamedTuple):
     in_place: bool
 
 
-def read(target: Path) -> list[Document]:
-    """Read the modules in a folder, or a file and then the modules beside it that it imports."""
+def read(target: Path, *, other_way: str = "") -> list[Document]:
+    """Read the modules in a folder, or a file and then the modules beside it that it imports.
+
+    `other_way` ends the fix for a file that does not exist."""
     if target.is_dir():
         found: dict[Path, Document] = {}
         for path in _modules_in(target):
@@ -39,7 +41,8 @@ def read(target: Path) -> list[Document]:
                 found.setdefault(path.resolve(), document_of(str(path), path.read_bytes()))
         return list(found.values())
     if not target.exists():
-        raise Refused(f"there is no {target}", rule="pull-file", fix="name the file that defines the run's nodes")
+        fix = f"name the file that defines the run's nodes{other_way}"
+        raise Refused(f"there is no {target}", rule="pull-file", fix=fix)
     if target.suffix.lower() not in (".py", ".ipynb"):
         raise Refused(f"cannot pull into {target}", rule="pull-file", fix="name a .py file, a notebook or a folder")
     found, todo = {}, [target]

@@ -21,7 +21,7 @@ from .functions import check_writable
 from .helpers import without_import
 from .history import NodeHistory
 from .project import MergeConflict, Unwritable, node_decorator, only
-from .settings import editable, task_call
+from .settings import INPUTS, editable, task_call
 from .sites import NodeSite, is_dag, whole_node
 from .workspace import Workspace
 
@@ -38,7 +38,9 @@ def define(space: Workspace, history: NodeHistory, file: str) -> None:
     check_writable(function)
     found = space.project.defined(file, function.name) if function.name else []
     is_there = bool(found) and function.identity in space.project.identities(found[-1], "")
-    if function.name and not is_there and (found or is_text(history.last.spec) or function.name in (name, variable)):
+    needs_call = INPUTS in history.last.settings and not found  # `@hx.node` cannot say `inputs=`
+    is_own = found or is_text(history.last.spec) or function.name in (name, variable)
+    if function.name and is_own and not (is_there or needs_call):
         options = "" if variable == name else f"(name={quoted(name)})"
         own = function._replace(text=renamed(function.text, variable))
         _check_free(space, file, variable)

@@ -49,14 +49,16 @@ class Merged(NamedTuple):
     behind: frozenset[str]
 
 
-def merge(project: Project, nodes: Mapping[str, NodeHistory], *, only: Collection[str] | None = None) -> Merged:
+def merge(
+    project: Project, nodes: Mapping[str, NodeHistory], *, only: Collection[str] | None = None, other_way: str = ""
+) -> Merged:
     """Merge the changes of all nodes, or of some, into a project.
 
     Raises:
         Refused: For conflicts, which it names all, if the result would not compute what the run does, and if the
-            project has none of the nodes.
+            project has none of the nodes. The fix for that ends with `other_way`.
     """
-    return _Merge(Workspace(project, nodes)).run(nodes.keys() if only is None else only)
+    return _Merge(Workspace(project, nodes)).run(nodes.keys() if only is None else only, other_way)
 
 
 class _Merge:
@@ -79,14 +81,15 @@ class _Merge:
             self._homes[name] = file if file and file in counts else usual
         return self._homes[name]
 
-    def run(self, names: Collection[str]) -> Merged:
+    def run(self, names: Collection[str], other_way: str) -> Merged:
         space, conflicts, left_out = self._space, list[str](), dict[str, str]()
         began_empty = not any(state.in_file for history in space.nodes.values() for state in history.states)
         has_code = any(cell.tree.body for cell in space.project.cells)
         if space.nodes and not self._present and not (began_empty and has_code):
             known = ", ".join(sorted(space.nodes)[:5])
             text = f"it defines none of the run's nodes ({known})"
-            raise Refused(text, rule="pull-file", fix=self._magic_fix() or "name the file or the folder that does")
+            fix = self._magic_fix() or f"name the file or the folder that does{other_way}"
+            raise Refused(text, rule="pull-file", fix=fix)
         for history in sorted((space.nodes[name] for name in names), key=self._order):
             saved = space.sites, list(space.notes), set(space.taken)
             try:

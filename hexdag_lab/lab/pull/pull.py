@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import chain, count
 from pathlib import Path
 from typing import NamedTuple
 
@@ -26,6 +27,7 @@ from hexdag_lab.core.votes.ballot import Choice
 from hexdag_lab.lab.connection.connection import Connection
 from hexdag_lab.lab.connection.followed_by import following_notebook
 from hexdag_lab.lab.connection.last_call import note_pull
+from hexdag_lab.lab.kernel import run_variable
 from hexdag_lab.lab.source_change import stored_functions
 from hexdag_lab.lab.source_check import changed_sources, plan_of
 
@@ -94,7 +96,7 @@ def _pull_nodes(connection: Connection, state: RunState, target: Path, *, check:
     scripts = [path for path in partners if target == notebook and path.suffix == ".py"]
     merges, edits = list[Merged](), dict[str, _Edit]()
     for path in (target, *scripts):
-        merged, changed = _merged(path, nodes, state.discussion.goal)
+        merged, changed = _merged(path, nodes, state)
         merges.append(merged)
         edits |= {edit.document.name: edit for edit in changed}
     new = {name: edit.document.with_cells(edit.cells) for name, edit in edits.items()}
@@ -217,14 +219,16 @@ def write_edits(edits: Sequence[FileEdit]) -> None:
     files.write({edit.document.name: edit.data for edit in edits}, old)
 
 
-def _merged(target: Path, nodes: Mapping[str, NodeHistory], goal: str) -> tuple[Merged, list[_Edit]]:
+def _merged(target: Path, nodes: Mapping[str, NodeHistory], state: RunState) -> tuple[Merged, list[_Edit]]:
     """Merge the run into a file and its modules, or into a folder, and return the files that change."""
-    documents = [document for document in files.read(target) if document.cells]
+    goal = state.discussion.goal
+    other_way = _way_to_new_file(target, state.run) if goal else ""  # a run that began with a goal may have no file
+    documents = [document for document in files.read(target, other_way=other_way) if document.cells]
     try:
         _check_syntax(documents, nodes, strict=target.suffix.lower() != ".ipynb" and not target.is_dir())
         whole = Project(tuple(cell for document in documents for cell in document.cells))
         graph = without_study_cells(whole, nodes)
-        merged = merge(graph, with_answers_as_functions(nodes, graph, goal))
+        merged = merge(graph, with_answers_as_functions(nodes, graph, goal), other_way=other_way)
         project = with_cells_again(merged.project, (cell for cell in whole.cells if cell not in graph.cells))
         cells = {document.name: project.files.get(document.name, []) for document in documents}
         changed = [one for one in documents if _texts(one.cells) != _texts(cells[one.name])]
@@ -232,6 +236,15 @@ def _merged(target: Path, nodes: Mapping[str, NodeHistory], goal: str) -> tuple[
     except Refused as error:
         raise Refused(f"cannot pull into {target}: {error.message}", rule=error.rule, fix=error.fix) from None
     return merged, [_Edit(document, cells[document.name]) for document in changed]
+
+
+def _way_to_new_file(target: Path, run: str) -> str:
+    """Return the end of a fix, which says how to write a run as a file. It never names a file that has content."""
+    folder, stem = (target, "analysis") if target.is_dir() else (target.parent, target.stem)
+    stems = chain([stem], (f"{stem}_{number}" for number in count(2)))
+    paths = (folder / f"{name}.py" for name in stems)
+    path = next(path for path in paths if not (path.exists() and path.stat().st_size))
+    return f", or write a new one: Path({str(path)!r}).write_text({run_variable(run)}.code())"
 
 
 def _not_synced(target: Path, partner: Path) -> str:

@@ -33,7 +33,7 @@ from .workspace import Workspace
 NodeSettings = dict[Setting, SettingValue]
 _COMPUTED = Setting("", True)  #: stands for parameters whose names are not written out, as in `**more`
 _COMPUTED_OPTIONS = Setting("", False)
-_INPUTS = Setting("inputs", False)
+INPUTS = Setting("inputs", False)
 _AGENT, _TEXT, _TITLE = Setting("agent", False), Setting(TEXT, True), Setting(TITLE, True)
 
 
@@ -166,8 +166,8 @@ def write_settings(space: Workspace, name: str, wanted: NodeSettings) -> None:
     keys = [key for key in now | wanted if key.name and _identity(now, key) != _identity(wanted, key)]
     if not keys:
         return
-    if not site.is_call and _INPUTS in keys:
-        raise Unwritable(f"@hx.node cannot say inputs={(now | wanted)[_INPUTS].text}; use hx.NodeSpec for it")
+    if not site.is_call and INPUTS in keys:
+        raise Unwritable(f"@hx.node cannot say inputs={(now | wanted)[INPUTS].text}; use hx.NodeSpec for it")
     site = editable(space, name)
     inherited = _inherited(space.sites, site)
     if site.kind == "task":

@@ -3,6 +3,7 @@
 import runpy
 import sys
 from importlib import import_module
+from pathlib import Path
 
 import pytest
 
@@ -10,7 +11,7 @@ import hexdag_lab as hx
 
 from .kit import COMPUTES, TOTAL, add_analyst, python, sales_of
 
-pytestmark = [*COMPUTES, pytest.mark.slow, pytest.mark.filterwarnings("ignore:answer is defined in")]
+pytestmark = [*COMPUTES, pytest.mark.slow, pytest.mark.filterwarnings("ignore:(answer|rows) is defined in")]
 KEY = "sk-ant-api03-" + "a1B2c3D4" * 5
 TWICE = """from math import floor as whole
 K = 2
@@ -190,3 +191,69 @@ def answer(sales):
 
     [axes] = results_without_agents(tmp_path / "chart.py")["answer"].axes
     assert [bar.get_height() for bar in axes.patches] == [2, 3]
+
+
+def answer_goal(lab, serve, *later_answers, code=TOTAL):
+    add_analyst(lab, serve, python(code), "Five.", *later_answers)
+    run = lab.start(goal="How many units?", inputs={"sales": sales_of(2, 3)})
+    run.wait(120)
+    return run
+
+
+@pytest.mark.parametrize(("text", "written"), [(None, "a.py"), ("", "a.py"), ("K = 1\n", "a_2.py")])
+def test_a_refused_pull_of_a_goal_says_how_to_write_a_file(lab, serve, tmp_path, text, written):
+    run = answer_goal(lab, serve, python("def thanks(answer):\n    return answer\n"), "Five.")
+    run.tell("analyst", "Thanks")
+    run.wait(120)
+    fork = run.fork()
+    fork.wait(120)
+    if text is not None:
+        (tmp_path / "a.py").write_text(text)
+
+    with pytest.raises(hx.Refused) as refused:
+        fork.pull(tmp_path / "a.py")
+    eval(refused.value.fix.partition("a new one: ")[2], {"Path": Path, "lab": lab})
+
+    assert results_without_agents(tmp_path / written) == {"answer": 5, "thanks": 5}
+
+
+def test_a_pull_into_exported_code_adds_a_follow_up_that_reads_only_an_input(lab, serve, tmp_path):
+    run = answer_goal(lab, serve, python("def the_most(sales):\n    return int(sales['units'].max())\n"), "Three.")
+    path = tmp_path / "pipeline.py"
+    leave(run, "code", path)
+    run.tell("analyst", "The most?")
+    run.wait(120)
+
+    text = leave(run, "pull", path)
+
+    assert results_without_agents(path) == {"answer": 5, "the_most": 3}
+    assert leave(run, "pull", path) == text
+
+
+@pytest.mark.parametrize("how", ["code", "pull"])
+def test_a_pulled_edit_replaces_the_line_about_the_author(lab, serve, tmp_path, how):
+    run = answer_goal(lab, serve)
+    path = tmp_path / "pipeline.py"
+    path.write_text("import hexdag_lab as hx\n")
+    leave(run, how, path)
+    run.edit(code={"answer": TOTAL.replace("sum", "max")})
+    run.wait(120)
+
+    text = leave(run, "pull", path)
+
+    comments = [line for line in text.splitlines() if line.startswith("#")]
+    assert comments == ["# > How many units?", "# Written by the agent analyst, and edited since."]
+    assert results_without_agents(path) == {"answer": 3}
+
+
+@pytest.mark.parametrize("how", ["code", "pull"])
+def test_answers_with_equal_imports_are_not_enclosed(lab, serve, tmp_path, how):
+    rows = "import pandas as pd\nimport math\n\ndef rows(sales):\n    return math.floor(len(pd.DataFrame(sales)))\n"
+    first = "import pandas as pd\n\ndef answer(sales):\n    return int(pd.Series(sales['units']).sum())\n"
+    run = answer_goal(lab, serve, python(rows), "Two.", code=first)
+    run.tell("analyst", "Rows?")
+    run.wait(120)
+    path = tmp_path / "pipeline.py"
+    path.write_text("import hexdag_lab as hx\n")
+
+    assert leave(run, how, path).count("def rows(") == 1

@@ -10,9 +10,10 @@ from __future__ import annotations
 
 import ast
 import builtins
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
 from hashlib import sha256
+from itertools import takewhile
 
 from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.base.secrets import masked_words
@@ -41,6 +42,7 @@ IsTaken = Callable[[str, str], bool]
 """Takes a name and the statement that binds it. Returns whether the name means something else in the target."""
 
 _INDENT = "    "
+_QUESTION, _AUTHOR = "# >", "# Written by the agent"  #: how the lines of a heading begin
 _UNESCAPED = {param: name for name, param in ESCAPED_INPUTS.items()}
 
 
@@ -183,13 +185,21 @@ def _enclosed(code: str, name: str, parameters: list[str], result_type: str) -> 
     return text if body and compiled(ast.Module(body, [])) else ""
 
 
+def heading_length(lines_above: Sequence[str]) -> int:
+    """Return how many of the lines above a function are the question and the author of an answer."""
+    if not lines_above or not lines_above[-1].startswith(_AUTHOR):
+        return 0
+    question = takewhile(lambda line: line.startswith(_QUESTION), reversed(lines_above[:-1]))
+    return len(list(question)) + 1
+
+
 def _with_heading(code: str, spec: NodeSpec) -> str:
     """Put the question and the author above the function, as comments."""
     assert spec.answer is not None
     # The mark keeps a line such as "%%" from beginning a cell of a script.
-    heading = [f"# > {safe_line(line)}".rstrip() for line in question_of(spec).strip().splitlines()]
+    heading = [f"{_QUESTION} {safe_line(line)}".rstrip() for line in question_of(spec).strip().splitlines()]
     edit = ", and edited since" if spec.answer.is_edited else ""
-    heading.append(f"# Written by the agent {safe_line(spec.agent or '')}{edit}.")
+    heading.append(f"{_AUTHOR} {safe_line(spec.agent or '')}{edit}.")
     function, lines = _function_in(code, python_name(spec.name)), lines_of(code)
     start = 0 if function is None else first_line(function) - 1
     return "".join([*lines[:start], *(f"{line}\n" for line in heading), *lines[start:]]).rstrip()
