@@ -338,7 +338,7 @@ def _replay(options: argparse.Namespace) -> None:
 def _result(options: argparse.Namespace) -> None:
     from hexdag_lab.core.machine.explain.answers import answer_of_node
     from hexdag_lab.core.machine.explain.outdated import outdated
-    from hexdag_lab.views.render.terminal_answers import answer_parts, result_parts, section
+    from hexdag_lab.views.render.terminal_answers import answer_parts, print_code, result_parts
 
     with watched(options.store) as lab:
         view, console = lab.open_run(options.run).view, screen()
@@ -348,7 +348,8 @@ def _result(options: argparse.Namespace) -> None:
         if answer is None:
             parts = list(result_parts(result))
         else:
-            parts = [*answer_parts(view.id, answer, result), *section("Code", answer.code)]
+            print_code(console, answer.code)  # first, since a terminal keeps the last lines in sight
+            parts = list(answer_parts(view.id, answer, result))
         for part in parts:
             console.print(part)
         if node.state != "SUCCEEDED":

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterator, Mapping
+from textwrap import indent
 
-from rich.console import RenderableType
+from rich.console import Console, RenderableType
 from rich.padding import Padding
 from rich.table import Table
 from rich.text import Text
@@ -19,14 +20,21 @@ MAX_ROWS, MAX_COLUMNS = 12, 6  #: of a table
 
 
 def answer_parts(run: str, answer: ShownAnswer, result: Preview) -> Iterator[RenderableType]:
-    """Yield its question, words and result. They are indented, so that none can pass for a line of the lab's."""
+    """Yield its question, result and words. They are indented, so that none can pass for a line of the lab's."""
     yield from section("Question", answer.question)
+    yield from result_parts(result)
     yield from section("Words", answer.words)
+    yield from (Text(f"! {remark}", "yellow") for remark in answer.remarks)
     if answer.stale:
         command = shlex.join(["hexdag-lab", "steer", run, answer.node, NEW_WORDS])
         yield Text(f"! {describe_stale(answer)} To ask for new ones:\n  {command}", "bold yellow")
-    yield from result_parts(result)
-    yield from (Text(f"! {remark}", "yellow") for remark in answer.remarks)
+
+
+def print_code(console: Console, code: str) -> None:
+    """Print an answer's code with its own line breaks, so that it can be copied."""
+    if code:
+        console.print(Text("Code", "dim"))
+        console.print(Text(indent(safe(code).rstrip(), "  ")), soft_wrap=True)
 
 
 def section(heading: str, text: str) -> Iterator[RenderableType]:
