@@ -35,6 +35,12 @@ class TaskInWords(NamedTuple):
     title: str
     text: str
 
+    @property
+    def shown_title(self) -> str:
+        """The title for a screen: with an ellipsis if it is only the first words of the text."""
+        is_cut = len(self.text.split()) > TITLE_WORDS and self.title == title_for(None, self.text)
+        return f"{self.title.removesuffix('…')}…" if is_cut else self.title
+
 
 def task(agent: Any, text: str, title: str | None = None, **node: Any) -> NodeSpec:
     """Create a node that tells an agent in words what to do. Its result is the agent's.

@@ -65,7 +65,7 @@ def node_panel(view: RunView, name: str, found: NodeMetrics, lines: Sequence[Lin
         ],
         "below": sorted(state.dag.dependents(name))[:MOST_INPUTS],
         "needed_by": needed_by(state.dag, state.inputs, name),
-        "task": None if task is None else task._replace(text=masked_words(task.text))._asdict(),
+        "task": None if task is None else task._replace(title=task.shown_title, text=masked_words(task.text))._asdict(),
         "answer": None if answer is None else answer_data(answer),
         "map": None if spec.each is None or is_stage(state, name) else _map(spec.each, rec.items),
         "notes": _notes(state, name), "note_risks": risks_of_note(state, name) if state.queue is None else [],

@@ -10,6 +10,7 @@ import hexdag_lab as hx
 from hexdag_lab.agent_tools.toolbox import Toolbox
 from hexdag_lab.core.machine.explain.answers import NOT_COMPUTED, NOT_REVIEWED
 from hexdag_lab.views.model.decision import decision
+from hexdag_lab.views.model.final_results import final_results
 from hexdag_lab.views.model.node_panel import node_panel
 from hexdag_lab.views.session.card_trials import CardTrials
 
@@ -141,6 +142,44 @@ def test_words_alone_are_not_computed(lab, serve):
     run.wait(120)
 
     assert panel_of(run)["remarks"] == (NOT_COMPUTED,)
+    assert final_results(run.view)[0]["answer"]["remarks"] == (NOT_COMPUTED,)
+
+
+def test_the_result_of_a_run_has_the_words_and_says_that_nobody_has_reviewed_them(lab, serve):
+    add_analyst(lab, serve, python(TOTAL), WORDS)
+    run = start(lab)
+    run.wait(120)
+
+    [shown] = final_results(run.view)
+
+    assert (shown["answer"]["words"], shown["answer"]["remarks"]) == (WORDS, (NOT_REVIEWED,))
+
+
+@pytest.mark.parametrize(("end", "mark"), [("?", ""), (" and the south?", "…")])
+def test_a_title_that_is_only_the_start_of_a_question_is_shown_with_an_ellipsis(lab, serve, end, mark):
+    add_analyst(lab, serve, python(TOTAL), WORDS)
+    run = lab.start(goal=f"How many units were sold in the north{end}", inputs={"sales": load()})
+    run.wait(120)
+    [proposal] = run.state.proposals.values()
+    title = run.dag.nodes["answer"].params["title"]
+
+    assert title.removesuffix("?") == proposal.title.removesuffix("?") == "How many units were sold in the north"
+    assert node_panel(run.view, "answer", {}, [])["task"]["title"] == title + mark
+    assert card_of(run, proposal)["heading"] == title + mark
+
+
+def test_the_terminal_has_the_code_first_and_unwrapped_and_the_mark_last(lab, serve, store):
+    long_line = f"    return int(sales['units'].sum()){' + 0' * 40}"
+    add_analyst(lab, serve, python(f"def answer(sales):\n{long_line}\n"), WORDS)
+    run = start(lab)
+    run.wait(120)
+    run.set_params("sales", {"extra": 1})
+    run.wait(120)
+
+    text = printed(store, "result", run.id, "answer")
+
+    assert text.splitlines()[:3] == ["Code", "  def answer(sales):", f"  {long_line}"]
+    assert text.index("4322") < text.index(WORDS) < text.index("earlier data")
 
 
 def test_the_diff_of_a_later_answer_has_the_whole_code_against_the_earlier(lab, serve):

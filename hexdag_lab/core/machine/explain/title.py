@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.base.wording import counted
 from hexdag_lab.core.dag.forms import form_of
+from hexdag_lab.core.dag.tasks import task_of
 from hexdag_lab.core.evidence.evidence import Gain
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.studies.opening import prompts_of
@@ -22,6 +23,10 @@ _SENTENCE_END = re.compile(r"(?<=[.!?])\s|\n")
 
 def title_of(state: RunState, proposal: Proposal) -> str:
     """Return the title that its proposer gave, or else what it changes. A study's is what its experiments recorded."""
+    spec = proposal.changeset.new_specs.get(proposal.node or "") if proposal.is_answer else None
+    task = None if spec is None else task_of(spec)
+    if task is not None and task.title == proposal.title:
+        return task.shown_title
     return proposal.title or _capitalize(change_in_words(state, proposal))
 
 

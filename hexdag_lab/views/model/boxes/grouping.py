@@ -56,7 +56,7 @@ def picture_of(drawing: Drawing, shown: Collection[str] | None = None) -> GraphP
 
 
 def _title(task: TaskInWords) -> str:
-    return wording.clean(task.title, MAX_TITLE)
+    return wording.clean(task.shown_title, MAX_TITLE)
 
 
 def _position(node: DrawnNode) -> tuple[int, int, str]:
