@@ -21,7 +21,7 @@ pytestmark = [*COMPUTES, pytest.mark.slow]
 
 
 def obedient(prompt):
-    return "Six units." if "The lab has called" in prompt else python(TOTAL)
+    return "Six units." if "answer returns:" in prompt else python(TOTAL)
 
 
 def talkative(prompt):

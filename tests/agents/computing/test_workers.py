@@ -149,7 +149,7 @@ def test_a_retry_repeats_the_try_that_the_machine_has_failed(lab, serve, monkeyp
         monkeypatch.undo()
         raise OSError("Too many open files")
 
-    server = serve(lambda prompt: "Three." if "The lab has called" in prompt else python(TOTAL))
+    server = serve(lambda prompt: "Three." if "answer returns:" in prompt else python(TOTAL))
     lab.add_agent(hx.LLMAgent("analyst", model="scripted", url=server.url, python=True))
     monkeypatch.setattr(attempt, "exchange", broken_once)
     task = hx.task("analyst", "How many units?", name="answer", retries=1, backoff=0)
