@@ -14,6 +14,7 @@ from hexdag_lab.core.base.errors import SchemaError
 #: The signature and the start of the first chunk, which has the size: https://www.w3.org/TR/png/#11IHDR
 _PNG_START = b"\x89PNG\r\n\x1a\n\x00\x00\x00\rIHDR"
 _SIZE = struct.Struct(">II")
+_DRAWING_LIBRARIES = ("matplotlib", "mpl_toolkits", "seaborn")
 
 
 @dataclass(frozen=True, slots=True, repr=False)
@@ -59,6 +60,23 @@ class Picture:
         # As in Jupyter, labels outside of the axes are kept. Without the version, equal figures have equal bytes.
         figure.savefig(file, format="png", bbox_inches="tight", metadata={"Software": None})
         return cls(file.getvalue())
+
+    @classmethod
+    def replace_figures(cls, value: Any) -> Any:
+        """Return a value with a picture in place of each figure or axes, also inside of lists, tuples and dicts.
+
+        The sandbox does this to an agent's answer, so `run.code()` calls it if a node below needs the pictures."""
+        if type(value) is dict:
+            return {key: cls.replace_figures(item) for key, item in value.items()}
+        if type(value) in (list, tuple):
+            return type(value)(map(cls.replace_figures, value))
+        if type(value).__name__ == "ndarray" and value.dtype == object:  # the axes of `table.hist()`
+            figures = {getattr(item, "figure", None) for item in value.flat}
+            if len(figures) == 1 and None not in figures:
+                return cls.from_figure(figures.pop())
+        if type(value).__module__.partition(".")[0] in _DRAWING_LIBRARIES and hasattr(value, "figure"):
+            return cls.from_figure(value)
+        return value
 
     def save(self, path: str | PathLike[str]) -> None:
         """Write it to a file. A suffix such as ".jpg" or ".pdf" selects another format than PNG.

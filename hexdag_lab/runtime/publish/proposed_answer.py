@@ -2,17 +2,13 @@
 
 from __future__ import annotations
 
-import ast
 from collections.abc import Callable
-from contextlib import suppress
-from inspect import cleandoc
 from typing import Any
 
 from hexdag_lab.core.base.errors import NotAllowed, NotFinished
 from hexdag_lab.core.base.secrets import masked_words
-from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.dag.code.display.exported_answers import unmasked_question_of
 from hexdag_lab.core.dag.shown_tasks import masked_for_review
-from hexdag_lab.core.dag.tasks import TEXT, is_task
 from hexdag_lab.core.machine.proposals import answer_reviews
 from hexdag_lab.core.machine.proposals.answer_reviews import AnswerReview
 from hexdag_lab.core.machine.proposals.electorate import may_vote
@@ -57,7 +53,7 @@ class ProposedAnswer:
         version = state.versions[proposal.checked - 1]
         then = state if version.number == state.version else state._replace(dag=version.dag, nodes=version.nodes)
         self.node = proposal.answered_node
-        self.question = masked_for_review(_question_of(proposal.changeset.new_specs[self.node]))
+        self.question = masked_for_review(unmasked_question_of(proposal.changeset.new_specs[self.node]))
         self.hidden: tuple[str, ...] = ()
         self.notes: tuple[str, ...] = ()
         if self.node in then.dag:  # else it was removed while the answer was on its way
@@ -117,18 +113,3 @@ class ProposedAnswer:
 
     def __repr__(self) -> str:
         return f"<ProposedAnswer {self.number} of {self.node}>"
-
-
-def _question_of(spec: NodeSpec) -> str:
-    """A spec from the journal has no function, but it has that function's text."""
-    if is_task(spec):
-        return str(spec.params[TEXT])
-    if spec.fn is not None:
-        return cleandoc(spec.fn.__doc__ or spec.name)
-    for definition in () if spec.source is None else spec.source.definitions:
-        if spec.source is not None and definition.name == spec.source.call:
-            with suppress(SyntaxError):
-                function = ast.parse(definition.text).body[-1]
-                if isinstance(function, ast.FunctionDef | ast.AsyncFunctionDef):
-                    return ast.get_docstring(function) or spec.name
-    return spec.name

@@ -257,3 +257,35 @@ def test_answers_with_equal_imports_are_not_enclosed(lab, serve, tmp_path, how):
     path.write_text("import hexdag_lab as hx\n")
 
     assert leave(run, how, path).count("def rows(") == 1
+
+
+@pytest.mark.parametrize("how", ["code", "pull"])
+@pytest.mark.parametrize("figure", ["sales.plot().figure", "sales.hist()"])
+def test_a_node_below_still_gets_a_picture(lab, serve, tmp_path, how, figure):
+    pytest.importorskip("matplotlib")
+    add_analyst(lab, serve, python(f"def chart(sales):\n    return {{'bars': {figure}, 'rows': 2}}\n"), "South leads.")
+    path = tmp_path / "pipeline.py"
+    below = "@hx.node\ndef start(chart):\n    return chart['bars'].png[1:4], chart['rows']\n"
+    graph = 'dag = hx.Dag.of(hx.task("analyst", "Draw the units.", name="chart"), start)\n'
+    run = start_file(lab, path, f"import hexdag_lab as hx\n\n{below}\n{graph}")
+    expected = run.wait(120)["start"]
+
+    leave(run, how, path)
+
+    assert results_without_agents(path)["start"] == expected == (b"PNG", 2)
+
+
+@pytest.mark.parametrize("how", ["code", "pull"])
+def test_inputs_whose_names_are_no_identifiers_reach_the_function(lab, serve, tmp_path, how):
+    add_analyst(lab, serve, python("def answer(my_table, task):\n    return len(my_table) + task\n"), "Twelve.")
+    inputs = {"my table": sales_of(2, 3), "task": 10}
+    run = lab.start(goal="How many?", inputs=inputs)
+    run.wait(120)
+    path = tmp_path / "pipeline.py"
+    path.write_text("import hexdag_lab as hx\n")
+
+    leave(run, how, path)
+
+    names = runpy.run_path(str(path))
+    dag = names["dag"] if how == "code" else hx.Dag.of(names["answer_node"])
+    assert lab.start(dag, inputs=inputs).wait(120)["answer"] == 12

@@ -9,7 +9,7 @@ from hexdag_lab.core.base.safe_text import safe, safe_line
 from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.wording import listed
 from hexdag_lab.core.dag.answer import Answer
-from hexdag_lab.core.dag.code.display.exported_answers import IsTaken, as_function, question_of
+from hexdag_lab.core.dag.code.display.exported_answers import IsTaken, as_function, question_of, reads_pictures
 from hexdag_lab.core.dag.code.secrets import masked_code
 from hexdag_lab.core.dag.dag import Dag, Entry
 from hexdag_lab.core.dag.node import NodeSpec
@@ -126,6 +126,9 @@ def answer_notes(state: RunState, proposal: Proposal, viewer: str) -> list[str]:
         return []
     why = why_owner_decides(state, proposal, viewer)
     notes = [f"the owner decides, because {why}"] if why else []
+    answer, seat = proposed_answer(state, proposal), state.seats.get(viewer)
+    if answer is not None and answer.is_hidden and seat is not None and seat.human:
+        notes.append(f"read its .words and .result first, in run.proposal({proposal.id!r}).proposed_answer")
     return [*notes, "a person's rejection fails the task; a request for changes sends the answer back"]
 
 
@@ -144,4 +147,7 @@ def exported_answer(
     if entry.spec.answer is None or entry.spec.answer.question != question_digest(entry):
         return None
     run_inputs = {key: key for key in inputs} if names_no_input(entry) else taken_by_parameter(entry, inputs)
-    return as_function(entry, run_inputs, graph_names={*dag, *inputs}, is_taken=is_taken, module=module)
+    needs_pictures = any(reads_pictures(dag.nodes[below]) for below in dag.below(name))
+    return as_function(
+        entry, run_inputs, graph_names={*dag, *inputs}, is_taken=is_taken, module=module, needs_pictures=needs_pictures
+    )

@@ -10,9 +10,11 @@ from __future__ import annotations
 
 import ast
 import builtins
+import re
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
 from hashlib import sha256
+from inspect import cleandoc
 from itertools import takewhile
 
 from hexdag_lab.core.base.safe_text import safe_line
@@ -43,20 +45,43 @@ IsTaken = Callable[[str, str], bool]
 
 _INDENT = "    "
 _QUESTION, _AUTHOR = "# >", "# Written by the agent"  #: how the lines of a heading begin
+_DRAWS = re.compile(r"plot|seaborn|\.hist\b")
+_OF_PICTURE = re.compile(r"\w\.png\b(?!['\"])|[\])]\.png\b|\.save\(|\bPicture\b")  #: a figure has none of these
 _UNESCAPED = {param: name for name, param in ESCAPED_INPUTS.items()}
 
 
 def question_of(spec: NodeSpec) -> str:
-    """Return what a node asks of its agent, without keys: the text of a task, or the docstring of a function."""
+    """Return what a node asks of its agent, without keys."""
+    return masked_words(unmasked_question_of(spec))
+
+
+def unmasked_question_of(spec: NodeSpec) -> str:
+    """Return the text of a task, or the docstring of a function. A spec from the journal has only that one's text."""
     if (task := task_of(spec)) is not None:
-        return masked_words(task.text)
+        return task.text
+    if spec.fn is not None:
+        return cleandoc(spec.fn.__doc__ or spec.name)
     function = _asking_function(spec)
     docstring = None if function is None else ast.get_docstring(function)
-    return masked_words(docstring or spec.name)
+    return docstring or spec.name
+
+
+def reads_pictures(spec: NodeSpec) -> bool:
+    """Whether the code of a node may use an `hx.Picture` in a way that would fail with a figure."""
+    texts = [] if spec.source is None else [part.text for part in spec.source.definitions]
+    if spec.answer is not None:
+        texts = [spec.answer.source]
+    return any(map(_OF_PICTURE.search, texts))
 
 
 def as_function(
-    entry: Entry, run_inputs: Mapping[str, str], *, graph_names: Collection[str], is_taken: IsTaken, module: str
+    entry: Entry,
+    run_inputs: Mapping[str, str],
+    *,
+    graph_names: Collection[str],
+    is_taken: IsTaken,
+    module: str,
+    needs_pictures: bool,
 ) -> Entry:
     """Return an answered node as one that needs no agent. It has only the text of its code, so it cannot run.
 
@@ -68,6 +93,7 @@ def as_function(
         graph_names: The nodes and inputs of the run. A parameter with such a name would be filled.
         is_taken: Tells which names the text must not bind.
         module: Where the function goes, unless it needs definitions of the asking function's module.
+        needs_pictures: Whether a node below needs its figures as the sandbox has given them: as `hx.Picture`.
     """
     spec = entry.spec
     assert spec.answer is not None
@@ -83,8 +109,9 @@ def as_function(
 
     result_type, owners = _owners_definitions(spec)
     would_be_filled = any(param in graph_names for param in parameters if param not in filled)
-    if (result_type or would_be_filled or not _can_stand_alone(code, name, is_taken)) and (
-        enclosed := _enclosed(code, name, filled, result_type)
+    converts_figures = needs_pictures and bool(_DRAWS.search(code))
+    if (result_type or converts_figures or would_be_filled or not _can_stand_alone(code, name, is_taken)) and (
+        enclosed := _enclosed(code, name, filled, result_type, converts_figures=converts_figures)
     ):
         code, parameters = enclosed, filled
 
@@ -166,7 +193,7 @@ def _can_stand_alone(code: str, name: str, is_taken: IsTaken) -> bool:
     return not any(hasattr(builtins, helper) or is_taken(helper, text) for helper, text in helpers.items())
 
 
-def _enclosed(code: str, name: str, parameters: list[str], result_type: str) -> str:
+def _enclosed(code: str, name: str, parameters: list[str], result_type: str, *, converts_figures: bool) -> str:
     """Return one function that holds all of the code, and calls it; empty if it would then do something else."""
     nodes = list(ast.walk(parsed(code)))
     if any(isinstance(node, ast.Global) for node in nodes) or bindings(code).keys() & set(parameters):
@@ -177,6 +204,9 @@ def _enclosed(code: str, name: str, parameters: list[str], result_type: str) -> 
     for number, line in enumerate(lines_of(code), 1):
         lines.append(line if number in inside_strings or not line.strip() else _INDENT + line)
     value = f"{name}({', '.join(f'{param}={param}' for param in parameters)})"
+    if converts_figures:
+        lines.append(f"\n{_INDENT}import hexdag_lab\n")
+        value = f"hexdag_lab.Picture.replace_figures({value})"
     if result_type:
         lines.append(f"\n{_INDENT}import pydantic\n")
         value = f"pydantic.TypeAdapter({result_type}).validate_python({value})"
