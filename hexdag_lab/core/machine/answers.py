@@ -7,12 +7,12 @@ from hashlib import sha256
 
 from hexdag_lab.core.base.canon import canonical
 from hexdag_lab.core.base.frozen import FrozenDict
-from hexdag_lab.core.dag.answer import NO_FENCE, Answer, InputMark
+from hexdag_lab.core.dag.answer import MAX_ANSWERS, NO_FENCE, Answer, InputMark
 from hexdag_lab.core.dag.dag import Dag, Entry
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.tasks import TITLE, is_task
 from hexdag_lab.core.dag.wiring import MANY
-from hexdag_lab.core.runs.computation import TRY_SECONDS, AnswerAbove, Computation
+from hexdag_lab.core.runs.computation import TRY_SECONDS, AnswerAbove, Computation, SentBack
 from hexdag_lab.core.runs.inputs import names_no_input, taken_by_parameter
 from hexdag_lab.core.runs.sandbox import Sandbox
 
@@ -147,7 +147,23 @@ def computation_of(state: RunState, name: str) -> Computation | None:
         objections=FrozenDict({proposal.id: answer_reviews.objections_to(proposal) for proposal in answers}),
         refusal=answer_reviews.refusal_among(answers, question_digest(entry), state.nodes[name].notes.texts),
         is_hidden=bool(answer_reviews.hidden_nodes(state, name)),
+        sent_back=_sent_back_for_earlier_inputs(state, name),
     )
+
+
+def _sent_back_for_earlier_inputs(state: RunState, name: str) -> tuple[SentBack, ...]:
+    """New inputs start a new conversation, which must not lose what voters have asked for in the earlier one."""
+    entry = state.dag.entries[name]
+    marks = {param: mark.fence or mark.sha256 for param, mark in input_marks(state, name).items()}
+    proposals = [proposal for proposal in state.proposals.values() if proposal.is_answer and proposal.node == name]
+    found = []
+    for proposal in sorted(proposals, key=lambda proposal: state.arrivals[proposal.id]):
+        answer, objections = answer_reviews.answer_in(proposal), answer_reviews.objections_to(proposal)
+        is_unsettled = proposal.changeset.nodes[name].old == entry.spec.digest  # no answer has passed since
+        earlier_marks = {param: fence or digest for param, (digest, fence) in answer.inputs.items()}
+        if objections and is_unsettled and earlier_marks != marks:
+            found.append(SentBack(answer.source, objections))
+    return tuple(found[-MAX_ANSWERS:])
 
 
 def _sandbox_for(state: RunState, name: str) -> Sandbox | None:

@@ -13,6 +13,13 @@ RUNS_ANSWER = "answer"  #: as `Task.runs`: the code of the node's answer runs in
 TRY_SECONDS = 120.0  #: for each run of an agent's code, unless its node has a `timeout=`
 
 
+class SentBack(NamedTuple):
+    """An answer that voters have sent back."""
+
+    source: str
+    objections: str
+
+
 class Computation(NamedTuple):
     """The part of a `Task` for a node whose agent computes, or that has an answer."""
 
@@ -25,6 +32,7 @@ class Computation(NamedTuple):
     objections: FrozenDict[str]  #: for each answer that was sent back, by the id of its proposal: the voters' reasons
     refusal: str = ""  #: why the task has to fail, such as a person's rejection of its answer
     is_hidden: bool = False  #: the node or one above it has `preview=False`, so its result has no preview either
+    sent_back: tuple[SentBack, ...] = ()  #: the answers for earlier inputs, whose conversations cannot go on
 
 
 class AnswerAbove(NamedTuple):

@@ -133,6 +133,7 @@ class Analysis:
         parts += prompts.answers_above_text(task.answers_above)
         if (answer := self._computation.answer) is not None and (present := self._present) is not None:
             parts += prompts.present_answer_text(answer, present.outcome, works=present.tried is not None)
+        parts += map(prompts.sent_back_text, self._computation.sent_back)
         kind = return_type(self._ctx)
         returns = prompts.ANY_RESULT if kind is Any else _type_text(kind)
         parts.append(prompts.HOW_TO_ANSWER.format(first_line=self._tries.first_line, returns=returns))

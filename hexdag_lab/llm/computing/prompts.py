@@ -11,7 +11,7 @@ from importlib.util import find_spec
 
 from hexdag_lab.agents.prompt_context import framed_whole
 from hexdag_lab.core.dag.answer import Answer
-from hexdag_lab.core.runs.computation import AnswerAbove
+from hexdag_lab.core.runs.computation import AnswerAbove, SentBack
 from hexdag_lab.llm.working.briefing_text import words_text
 
 LIBRARIES = ("pandas", "polars", "numpy", "scipy", "statsmodels", "sklearn", "matplotlib", "seaborn")
@@ -59,6 +59,11 @@ def libraries_text() -> str:
 def answers_above_text(answers: Iterable[AnswerAbove]) -> list[str]:
     """Return the parts of a prompt that say how the inputs were made."""
     return [f"{words_text(answer)}\nIts code:\n{framed_whole(answer.source, answer.node)}" for answer in answers]
+
+
+def sent_back_text(answer: SentBack) -> str:
+    code, objections = framed_whole(answer.source, "you"), framed_whole(answer.objections, "voters")
+    return f"For earlier data, you have answered with this code:\n{code}\nIt was sent back:\n{objections}"
 
 
 def present_answer_text(answer: Answer, outcome: str, *, works: bool) -> list[str]:

@@ -37,6 +37,7 @@ from hexdag_lab.worker.files.watch import with_declared_files
 from hexdag_lab.worker.sandbox.answers import call_answer
 from hexdag_lab.worker.sandbox.scratch import Outcome, SandboxFault, Scratch
 from hexdag_lab.worker.services import WorkerServices
+from hexdag_lab.worker.steps.invocation import keyed_by_inputs
 from hexdag_lab.worker.steps.tool import tool
 
 from . import prompts
@@ -123,6 +124,7 @@ class Tries:
                 self._has_fault = True
                 raise
 
+        keyed_by_inputs.add(step)
         marked = tool(step, name=name, read_only=True, key=lambda code: [code, *self._matter])
         while True:
             try:

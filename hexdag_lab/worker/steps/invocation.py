@@ -49,6 +49,8 @@ MAX_REJECTIONS = 20  #: of one call in one pass; a model that still repeats it w
 
 #: The tools that a node's own code has made. They may read its item, which their arguments do not show.
 closures_of_nodes = WeakSet[FunctionType]()
+#: The lab's own tools whose `key=` identifies the node's inputs, which therefore need not be read and hashed again.
+keyed_by_inputs = WeakSet[FunctionType]()
 
 
 class _ArgumentsChanged(Exception):
@@ -269,6 +271,8 @@ class Invocation:
 
     def _case(self) -> dict[str, Any]:
         """Return the fields of an intent that say which case it is about."""
+        if isinstance(self._call.function, FunctionType) and self._call.function in keyed_by_inputs:
+            return {"inputs": self._identity.identity}
         inputs, is_keyed = self._attempt.input_ids.values, self._scope.root.is_keyed
         shows_case = self._identity.arguments or (self._is_action and self._injected.subject)
         is_closure = isinstance(self._call.function, FunctionType) and self._call.function in closures_of_nodes
