@@ -23,7 +23,7 @@ MAX_SHOWN_CELL = 400  #: and in a result
 MAX_NAME = 120  #: characters of a column's name
 
 
-class Column(NamedTuple):
+class ColumnFacts(NamedTuple):
     """What is known of one column. It has either a `span` or a `sample`."""
 
     label: str
@@ -40,8 +40,8 @@ class Table(Protocol):
     height: int
     names: Sequence[Any]
 
-    def index_columns(self) -> list[Column]: ...
-    def columns(self, most: int) -> list[Column]: ...
+    def index_columns(self) -> list[ColumnFacts]: ...
+    def columns(self, most: int) -> list[ColumnFacts]: ...
     def header(self, most: int) -> list[Any]: ...
     def rows(self, start: int, stop: int, most: int) -> list[Sequence[Any]]: ...
 
@@ -64,22 +64,22 @@ class _PandasTable:
         index = frame.index
         self._has_labels = index.names != [None] or not index.equals(sys.modules["pandas"].RangeIndex(len(frame)))
 
-    def index_columns(self) -> list[Column]:
+    def index_columns(self) -> list[ColumnFacts]:
         if not self._has_labels:
             return []
         levels = map(self._frame.index.get_level_values, range(self._frame.index.nlevels))
         return [self._column(f"(index) {_label(level.name)}", level) for level in levels]
 
-    def columns(self, most: int) -> list[Column]:
+    def columns(self, most: int) -> list[ColumnFacts]:
         # By position, since two columns may have one name.
         return [self._column(_label(name), self._frame.iloc[:, place]) for place, name in enumerate(self.names[:most])]
 
-    def _column(self, label: str, values: Any) -> Column:
+    def _column(self, label: str, values: Any) -> ColumnFacts:
         gaps = int(values.isna().sum())
         if values.dtype.kind in "iufmM" and gaps < len(values):
-            return Column(label, str(values.dtype), gaps, (values.min(), values.max()), ())
+            return ColumnFacts(label, str(values.dtype), gaps, (values.min(), values.max()), ())
         sample = values.take(_sample_rows(len(values))).dropna().tolist()
-        return Column(label, str(values.dtype), gaps, None, sample)
+        return ColumnFacts(label, str(values.dtype), gaps, None, sample)
 
     def header(self, most: int) -> list[Any]:
         labels = [name or "" for name in self._frame.index.names] if self._has_labels else []
@@ -97,20 +97,20 @@ class _PolarsTable:
         self.kind, self.height, self._frame = kind, frame.height, frame
         self.names: Sequence[Any] = frame.columns
 
-    def index_columns(self) -> list[Column]:
+    def index_columns(self) -> list[ColumnFacts]:
         return []
 
-    def columns(self, most: int) -> list[Column]:
+    def columns(self, most: int) -> list[ColumnFacts]:
         return [self._column(values) for values in self._frame.get_columns()[:most]]
 
-    def _column(self, values: Any) -> Column:
+    def _column(self, values: Any) -> ColumnFacts:
         label, dtype, gaps = _label(values.name), values.dtype, values.null_count()
         if dtype.is_float():
             gaps += values.is_nan().sum()
         if (dtype.is_numeric() or dtype.is_temporal()) and gaps < len(values):
-            return Column(label, str(dtype), gaps, (values.min(), values.max()), ())
+            return ColumnFacts(label, str(dtype), gaps, (values.min(), values.max()), ())
         sample = values.gather(_sample_rows(len(values))).drop_nulls().to_list() if len(values) else []
-        return Column(label, str(dtype), gaps, None, sample)
+        return ColumnFacts(label, str(dtype), gaps, None, sample)
 
     def header(self, most: int) -> list[Any]:
         return list(self.names[:most])
@@ -133,7 +133,7 @@ def _label(name: Any) -> str:
     return shortened(name if is_plain else repr(name), MAX_NAME)
 
 
-def column_line(column: Column) -> str:
+def column_line(column: ColumnFacts) -> str:
     """Return a line such as `units int64, 3 missing, 1 to 40`."""
     facts = [f"{column.label} {shortened(column.dtype, MAX_NAME)}"]
     if column.gaps:

@@ -24,7 +24,7 @@ from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.limits import long_reason
 from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.titles import as_title
-from hexdag_lab.core.dag.answer import Answer
+from hexdag_lab.core.dag.answer import CodeAnswer
 from hexdag_lab.core.dag.changeset import Changeset, NodeChange
 from hexdag_lab.core.dag.code.source.capture import source_of_node
 from hexdag_lab.core.dag.code.source.definitions import Definition
@@ -316,7 +316,7 @@ class RunContext:
             self._send(replace(message, portable=portable_digest(as_made), title=title))
         return Proposed(id_, decided)
 
-    def propose_answer(self, answer: Answer, tried: Tried, title: str) -> Proposed:
+    def propose_answer(self, answer: CodeAnswer, tried: Tried, title: str) -> Proposed:
         """Propose that this node gets an answer, whose result is `tried`.
 
         :meta private:"""

@@ -1,4 +1,4 @@
-"""`Answer`: the code and the words with which an agent that computes has answered a node.
+"""`CodeAnswer`: the code and the words with which an agent that computes has answered a node.
 
 An answered node is both a task and code, and this is the one place that says how. The node stays what it was: a task,
 or a function with `agent=`. So it keeps its title, its question, its agent, its options and its edges, and whatever
@@ -47,7 +47,7 @@ class InputMark(NamedTuple):
 
 
 @record
-class Answer:
+class CodeAnswer:
     """A function as text, and the words that explain its result.
 
     Attributes:
@@ -97,7 +97,7 @@ class Answer:
         """Whether its code is no longer the one for which the words were written."""
         return text_digest(self.source) != self.source_digest
 
-    def with_source(self, source: str) -> Answer:
+    def with_source(self, source: str) -> CodeAnswer:
         """Return it with a person's edit of the code."""
         return replace(self, source=source, reads_no_input=False)
 

@@ -24,7 +24,7 @@ from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.limits import check_params
 
 from . import sweep as sweeps
-from .answer import Answer
+from .answer import CodeAnswer
 from .code.identity.assigned_globals import assigned_globals
 from .code.identity.definition_source import source_of
 from .code.identity.function_code import Code, Param, Shape, code_of
@@ -119,7 +119,7 @@ class NodeSpec:
     order: bytes | None = field(default=None, repr=False, kw_only=True)  # of the dicts in `params`: see `order_of`
     source: NodeSource | None = field(default=None, repr=False, kw_only=True)  # the text of the code in `blob`
     preview_set_by: Literal["node", "lab"] = field(default="node", repr=False, kw_only=True)  # see `hides_result`
-    answer: Answer | None = field(default=None, repr=False, kw_only=True)  # of its agent, if that computes
+    answer: CodeAnswer | None = field(default=None, repr=False, kw_only=True)  # of its agent, if that computes
     _data: FrozenDict[Any] | None = field(default=None, repr=False)  # `params` as data
     _digest: bytes | None = field(default=None, repr=False)
     _placed: NodeSpec | None = field(default=None, repr=False)  # the same without `deps`
@@ -210,7 +210,7 @@ class NodeSpec:
         kept = {param: name for param, name in old.inputs.items() if self._is_open or param in self.wiring.names}
         return self.but(inputs=kept) if kept else self
 
-    def with_answer(self, answer: Answer | None) -> NodeSpec:
+    def with_answer(self, answer: CodeAnswer | None) -> NodeSpec:
         """This spec with another answer. With None, it is as its author has written it.
 
         :meta private:"""

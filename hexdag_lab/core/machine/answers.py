@@ -7,7 +7,7 @@ from hashlib import sha256
 
 from hexdag_lab.core.base.canon import canonical
 from hexdag_lab.core.base.frozen import FrozenDict
-from hexdag_lab.core.dag.answer import MAX_ANSWERS, NO_FENCE, Answer, InputMark
+from hexdag_lab.core.dag.answer import MAX_ANSWERS, NO_FENCE, CodeAnswer, InputMark
 from hexdag_lab.core.dag.dag import Dag, Entry
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.tasks import TITLE, is_task
@@ -28,7 +28,7 @@ def computes(state: RunState, spec: NodeSpec) -> bool:
     return spec.answer is not None or (seat is not None and seat.computes)
 
 
-def standing_answer(state: RunState, name: str) -> Answer | None:
+def standing_answer(state: RunState, name: str) -> CodeAnswer | None:
     """Return the answer whose code runs for a node; None if its agent has to be asked."""
     entry = state.dag.entries[name]
     answer = entry.spec.answer
@@ -77,7 +77,7 @@ def upstreams_for(entry: Entry) -> dict[str, str]:
     return {wire.up if wire.param == MANY else wire.param: wire.up for wire in entry.wires if wire.param is not None}
 
 
-def _with_digests(state: RunState, entry: Entry, answer: Answer) -> Answer:
+def _with_digests(state: RunState, entry: Entry, answer: CodeAnswer) -> CodeAnswer:
     """Return an answer with the digests of those inputs that were only in the pool then, and have been stored since."""
     marks = dict(answer.inputs)
     for param, up in upstreams_for(entry).items():

@@ -404,7 +404,7 @@ class Proposal:
     holds: tuple[str, ...] = field(default=(), kw_only=True)
     #: why the approved call was given up before it began
     why_not_run: str = field(default="", kw_only=True)
-    is_answer: bool = field(default=False, kw_only=True)  #: its `node` gives itself an `Answer`, and nothing else
+    is_answer: bool = field(default=False, kw_only=True)  #: its `node` gives itself a `CodeAnswer`, and nothing else
     is_goal_note: bool = field(default=False, kw_only=True)  #: the lab tells a task why the goal is not met
 
     @property

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from hexdag_lab.core.base.frozen import FrozenDict
-from hexdag_lab.core.dag.answer import Answer, InputMark
+from hexdag_lab.core.dag.answer import CodeAnswer, InputMark
 
 from .sandbox import Sandbox
 
@@ -24,7 +24,7 @@ class Computation(NamedTuple):
     """The part of a `Task` for a node whose agent computes, or that has an answer."""
 
     question: str  #: the digest of the node's present question
-    answer: Answer | None  #: the node's present answer
+    answer: CodeAnswer | None  #: the node's present answer
     is_answered: bool  #: that answer stands, so its code runs. Otherwise the agent is asked
     sandbox: Sandbox | None  #: in which the code runs; None if the owner has turned the sandbox off
     seconds: float  #: for each run of the code

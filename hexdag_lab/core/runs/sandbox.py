@@ -118,7 +118,7 @@ class Sandbox:
 
 
 def arguments_of(sandbox: Sandbox | None) -> FrozenDict[Any] | None:
-    """Return a sandbox as plain data, which is how an `Answer` keeps it."""
+    """Return a sandbox as plain data, which is how a `CodeAnswer` keeps it."""
     return None if sandbox is None else FrozenDict(asdict(sandbox))
 
 

@@ -18,11 +18,11 @@ from .project import Project
 
 def with_answers_as_functions(nodes: Mapping[str, NodeHistory], project: Project, goal: str) -> dict[str, NodeHistory]:
     """Return the histories with each answer as a function that its agent has proposed."""
-    names = _Names(nodes, project)
+    names = _PulledNames(nodes, project)
     return {name: history._replace(states=list(_states(history, names, goal))) for name, history in nodes.items()}
 
 
-class _Names:
+class _PulledNames:
     """The names that the files, the nodes and the answers so far have bound."""
 
     def __init__(self, nodes: Mapping[str, NodeHistory], project: Project) -> None:
@@ -47,7 +47,7 @@ def _identity(name: str, statement: str) -> bytes:
     return identity_of(parsed(statement).body[0], name)
 
 
-def _states(history: NodeHistory, names: _Names, goal: str) -> Iterator[NodeRevision]:
+def _states(history: NodeHistory, names: _PulledNames, goal: str) -> Iterator[NodeRevision]:
     first = history.states[0]
     task = task_of(first.spec)
     if history.name == GOAL_TASK and task is not None and task.text == goal:  # the lab has made it, and not the file

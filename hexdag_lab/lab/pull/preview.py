@@ -6,7 +6,7 @@ from collections.abc import Hashable
 from contextlib import suppress
 from pathlib import Path
 
-from hexdag_lab.core.dag.answer import Answer
+from hexdag_lab.core.dag.answer import CodeAnswer
 from hexdag_lab.core.dag.cells import Prompts
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.code.display.text_diff import FunctionText, TextDiff
@@ -91,7 +91,7 @@ def file_stamp(state: RunState) -> Hashable:
     return saved, follower and len(follower.executed)
 
 
-def _answers_in(dag: Dag) -> dict[str, Answer]:
+def _answers_in(dag: Dag) -> dict[str, CodeAnswer]:
     return {name: entry.spec.answer for name, entry in dag.entries.items() if entry.spec.answer is not None}
 
 

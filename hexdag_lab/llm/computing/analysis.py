@@ -23,7 +23,7 @@ from hexdag_lab.core.base.errors import NoRetry, SchemaError
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.secrets import masked_text
 from hexdag_lab.core.base.wording import shortened
-from hexdag_lab.core.dag.answer import Answer, notes_digest, steer_call, text_digest
+from hexdag_lab.core.dag.answer import CodeAnswer, notes_digest, steer_call, text_digest
 from hexdag_lab.core.dag.code.proposed_text.answer_function import python_name
 from hexdag_lab.core.dag.tasks import TEXT, TITLE, do_task
 from hexdag_lab.core.runs.attempt import Spending
@@ -32,7 +32,7 @@ from hexdag_lab.core.runs.sandbox import arguments_of
 from hexdag_lab.llm.asking import goal_text
 from hexdag_lab.llm.working.answer_calls import AnswerCalls
 from hexdag_lab.llm.working.briefing_text import briefing_text
-from hexdag_lab.llm.working.call_allowance import CallAllowance
+from hexdag_lab.llm.working.call_allowance import CallsLeft
 from hexdag_lab.llm.working.note_reader import NoteReader
 from hexdag_lab.llm.working.tool_loop import ANSWER_AGAIN
 from hexdag_lab.serialization.data_values import is_table
@@ -45,7 +45,7 @@ from hexdag_lab.worker.surroundings.notices import warn_user
 
 from . import prompts
 from .computes import DOES, PYTHON, Computes
-from .tries import Definition, Tries
+from .tries import TriedFunction, Tries
 
 MAX_ACTION = 400  #: characters of the line about one action
 MAX_QUOTED = 80  #: characters of a reply in an error
@@ -70,7 +70,7 @@ class Analysis:
         self._inputs_text = describe_inputs(self._inputs)
         self._pictures = shown_pictures_in(self._inputs)
         self._reader = NoteReader(ctx)
-        self._present: Definition | None = None  # the code that the node has already
+        self._present: TriedFunction | None = None  # the code that the node has already
         self._is_reminded = False
         self._explained_failure = 0  # how many definitions there were when the model was last told which one stands
         self._answers = 0
@@ -143,7 +143,7 @@ class Analysis:
 
     # -- the model's replies
 
-    async def review(self, reply: str, calls: AnswerCalls, allowance: CallAllowance) -> str:
+    async def review(self, reply: str, calls: AnswerCalls, allowance: CallsLeft) -> str:
         """Return what the model is told after a reply; empty if those words are the result."""
         if (definition := self._standing_definition()) is None:
             return self._ask_for_function(allowance)
@@ -157,10 +157,10 @@ class Analysis:
     def last_call_text(self) -> str:
         return "\n".join(filter(None, [self._news_of_failure(), prompts.LAST_CALL]))
 
-    def _definitions(self) -> list[Definition]:
+    def _definitions(self) -> list[TriedFunction]:
         return [*filter(None, [self._present]), *self._tries.definitions]
 
-    def _standing_definition(self) -> Definition | None:
+    def _standing_definition(self) -> TriedFunction | None:
         """The last one that has worked."""
         return next((each for each in reversed(self._definitions()) if each.tried is not None), None)
 
@@ -172,7 +172,7 @@ class Analysis:
         self._explained_failure = len(definitions)
         return prompts.EARLIER_FUNCTION_STANDS.format(source=standing.source.rstrip(), outcome=standing.outcome)
 
-    def _ask_for_function(self, allowance: CallAllowance) -> str:
+    def _ask_for_function(self, allowance: CallsLeft) -> str:
         may_remind = not self._is_reminded and allowance.left >= CALLS_TO_DEFINE
         self._is_reminded = True
         if self._present is not None and may_remind:
@@ -203,7 +203,7 @@ class Analysis:
 
     # -- the answer
 
-    def _propose(self, definition: Definition, words: str, calls: AnswerCalls) -> str:
+    def _propose(self, definition: TriedFunction, words: str, calls: AnswerCalls) -> str:
         """Propose an answer, and end this attempt. In the attempt after a send-back, return the voters' reasons."""
         assert definition.tried is not None
         ctx = self._ctx
@@ -217,7 +217,7 @@ class Analysis:
             return ANSWER_AGAIN
         raise NoRetry(SchemaError(f"its answer was not accepted: {proposal.id} is {decision}"))
 
-    def _answer(self, definition: Definition, words: str, calls: AnswerCalls) -> Answer:
+    def _answer(self, definition: TriedFunction, words: str, calls: AnswerCalls) -> CodeAnswer:
         assert definition.tried is not None
         assert definition.tried.result is not None
         computation = self._computation
@@ -226,7 +226,7 @@ class Analysis:
         if (earlier := computation.answer) is not None:
             tools = [*earlier.other_tools, *tools]
             actions = [*earlier.actions, *actions]
-        return Answer(
+        return CodeAnswer(
             source=definition.source,
             words=words.strip(),
             question=computation.question,

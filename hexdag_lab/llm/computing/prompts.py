@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from importlib.util import find_spec
 
 from hexdag_lab.agents.prompt_context import framed_whole
-from hexdag_lab.core.dag.answer import Answer
+from hexdag_lab.core.dag.answer import CodeAnswer
 from hexdag_lab.core.runs.computation import AnswerAbove, SentBack
 from hexdag_lab.llm.working.briefing_text import words_text
 
@@ -66,7 +66,7 @@ def sent_back_text(answer: SentBack) -> str:
     return f"For earlier data, you have answered with this code:\n{code}\nIt was sent back:\n{objections}"
 
 
-def present_answer_text(answer: Answer, outcome: str, *, works: bool) -> list[str]:
+def present_answer_text(answer: CodeAnswer, outcome: str, *, works: bool) -> list[str]:
     """Return the parts of a prompt for an agent that is asked again. `outcome` is what its code gives now."""
     parts = [
         f"You have answered this step before, with the words:\n{framed_whole(answer.words, 'you')}",

@@ -35,7 +35,7 @@ from hexdag_lab.serialization.preview import preview_of
 from hexdag_lab.worker.context import CodeBlob, RunContext
 from hexdag_lab.worker.files.watch import with_declared_files
 from hexdag_lab.worker.sandbox.answers import call_answer
-from hexdag_lab.worker.sandbox.scratch import Outcome, SandboxFault, Scratch
+from hexdag_lab.worker.sandbox.scratch import CodeOutcome, SandboxFault, Scratch
 from hexdag_lab.worker.services import WorkerServices
 from hexdag_lab.worker.steps.invocation import keyed_by_inputs
 from hexdag_lab.worker.steps.tool import tool
@@ -46,7 +46,7 @@ from .computes import PYTHON
 MAX_PLOTS = 3  #: of one try
 MAX_PRINTED = 4000  #: characters of what a try has printed, and of its error
 
-Place = tuple[int, int]  #: of a try: the number of the model's answer, and of the call in that
+TryPlace = tuple[int, int]  #: of a try: the number of the model's answer, and of the call in that
 
 
 class TryRecord(TypedDict):
@@ -59,7 +59,7 @@ class TryRecord(TypedDict):
     tried: Any  #: the encoded `Tried` of that call; None unless it has worked
 
 
-class Definition(NamedTuple):
+class TriedFunction(NamedTuple):
     """A function that a try has defined, and what the lab's call of it has given."""
 
     source: str
@@ -76,7 +76,8 @@ class Tries:
         self._ctx, self._services = ctx, services
         self._name, self._variables = python_name(ctx.node), list(inputs)
         self._scratch = Scratch(ctx.task, services, inputs)
-        self._definitions: dict[Place, Definition] = {}  # by place, since the calls of one answer run side by side
+        # By place, since the calls of one answer run side by side.
+        self._definitions: dict[TryPlace, TriedFunction] = {}
         self._matter = _matter_of(ctx.task.computation)
         self._has_fault = False
 
@@ -90,20 +91,20 @@ class Tries:
         return f"def {self._name}({', '.join(self._variables)}):"
 
     @property
-    def definitions(self) -> list[Definition]:
+    def definitions(self) -> list[TriedFunction]:
         """Those of all tries so far, the latest last."""
         return [self._definitions[place] for place in sorted(self._definitions)]
 
-    def call_present_code(self, source: str) -> Definition:
+    def call_present_code(self, source: str) -> TriedFunction:
         """Run the code that the node has already. This is a step too."""
         return _definition_of(self._take_step("present_code", self._call, source))
 
-    def reads_no_input(self, definition: Definition) -> bool:
+    def reads_no_input(self, definition: TriedFunction) -> bool:
         if definition.tried is None or not self._variables:
             return False
         return not reads_any(definition.source, self._ctx.node, self._variables)
 
-    def record(self, step: TryRecord, place: Place) -> LabResult:
+    def record(self, step: TryRecord, place: TryPlace) -> LabResult:
         """Note the outcome of a try, also of one that replays. Return what the model sees of it."""
         lines = [step["text"]]
         if step["source"] is not None:
@@ -174,7 +175,7 @@ class Tries:
         required = [each.name for each in parameters if not each.has_default and each.kind != Parameter.VAR_KEYWORD]
         return [name for name in required if name not in self._variables]
 
-    def _stored(self, outcome: Outcome) -> Tried:
+    def _stored(self, outcome: CodeOutcome) -> Tried:
         """Store a result as its node would, so that a yes can keep it."""
         original = plain_original(outcome.value)
         result = original.kept() if original.size <= values.INLINE else stored.write(original, self._keep)
@@ -198,9 +199,9 @@ def _matter_of(computation: Computation) -> list[str]:
     return [computation.question, *marks]
 
 
-def _definition_of(step: TryRecord) -> Definition:
+def _definition_of(step: TryRecord) -> TriedFunction:
     tried = None if step["tried"] is None else decode(step["tried"])
-    return Definition(step["source"] or "", step["outcome"], _shown(step["pictures"]), tried)
+    return TriedFunction(step["source"] or "", step["outcome"], _shown(step["pictures"]), tried)
 
 
 def _shown(pictures: list[Picture]) -> tuple[ShownPicture, ...]:

@@ -1,11 +1,11 @@
-"""`CallAllowance`: how often an agent may still call its model for one node."""
+"""`CallsLeft`: how often an agent may still call its model for one node."""
 
 from __future__ import annotations
 
 from .note_reader import NoteReader
 
 
-class CallAllowance:
+class CallsLeft:
     """The agent's `calls=`. With `ends_in_words`, the last of those has no tools.
 
     Attributes:

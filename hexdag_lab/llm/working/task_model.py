@@ -19,7 +19,7 @@ from hexdag_lab.core.runs.agent_calls import CallOutcome
 from hexdag_lab.model_calls.recorder import current_recorder
 from hexdag_lab.worker.reporter.attempt_calls import CallScope
 
-from .call_allowance import CallAllowance
+from .call_allowance import CallsLeft
 from .empty_answers import EmptyAnswers, with_reasons
 from .replayed_requests import ReplayedModel
 from .sent_copy import SentCopy
@@ -36,7 +36,7 @@ class TaskModel(Model):
         mind: Mind,
         question: ModelQuestion,
         agent: str,
-        allowance: CallAllowance,
+        allowance: CallsLeft,
         connections: AsyncExitStack,
     ):
         super().__init__(profile={"supports_json_schema_output": True})

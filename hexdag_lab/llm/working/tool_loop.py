@@ -27,7 +27,7 @@ from hexdag_lab.agents.model_config import Mind, ModelQuestion, NoAnswer
 from hexdag_lab.core.runs.agent_calls import CallOutcome
 
 from .answer_calls import AnswerCalls
-from .call_allowance import CallAllowance
+from .call_allowance import CallsLeft
 from .note_reader import NoteReader, notes_text
 from .task_model import TaskModel
 from .task_tools import TaskTools, actions_among, toolset_of
@@ -40,7 +40,7 @@ class Supervisor(Protocol):
 
     lab_tools: frozenset[str]  #: the tools that the lab has added. Whatever they raise is a fault of the machine
 
-    async def review(self, reply: str, calls: AnswerCalls, allowance: CallAllowance) -> str:
+    async def review(self, reply: str, calls: AnswerCalls, allowance: CallsLeft) -> str:
         """Return what the model is told next; empty if its reply is the result."""
 
     def last_call_text(self) -> str:
@@ -64,7 +64,7 @@ async def work(
         NotRecorded: If a rehearsal has no answer.
     """
     answers = AnswerCalls(mind, reader, actions_among(tools), supervisor.lab_tools if supervisor else frozenset())
-    allowance = CallAllowance(calls, reader, ends_in_words=supervisor is not None)
+    allowance = CallsLeft(calls, reader, ends_in_words=supervisor is not None)
     async with AsyncExitStack() as connections:
         agent: Agent[None, Any] = Agent(
             TaskModel(mind, question, name, allowance, connections),
@@ -89,7 +89,7 @@ async def _converse(
     prompt: str,
     reader: NoteReader,
     answers: AnswerCalls,
-    allowance: CallAllowance,
+    allowance: CallsLeft,
     supervisor: Supervisor | None,
 ) -> Any:
     """Look at the notes before each request and after each answer, and go on until an answer has followed them all."""

@@ -1,4 +1,4 @@
-"""Runs the code of an `Answer`. Nothing else does, and this does so only through `Scratch`."""
+"""Runs the code of a `CodeAnswer`. Nothing else does, and this does so only through `Scratch`."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from hexdag_lab.worker.failures import ExplainedFailure, failure_of
 from hexdag_lab.worker.files.watch import note_sandbox_files
 from hexdag_lab.worker.services import current_services
 
-from .scratch import Outcome, Scratch
+from .scratch import CodeOutcome, Scratch
 
 REPAIR = "Repair the code, so that it works on the present data"  #: the note that is offered if the code fails
 
@@ -47,7 +47,7 @@ def inputs_for_code(ctx: RunContext, inputs: Mapping[str, Any]) -> dict[str, Any
     return {variable: inputs[name] for name, variable in variables.items() if not holds_secret(name, inputs[name])}
 
 
-def call_answer(ctx: RunContext, scratch: Scratch, source: str) -> Outcome:
+def call_answer(ctx: RunContext, scratch: Scratch, source: str) -> CodeOutcome:
     """Call an answer's function in the sandbox. Its value has to fit the node's return annotation."""
     parameters = tuple(parameter.name for parameter in parameters_in(source, ctx.node))
     outcome = scratch.call_function(source, python_name(ctx.node), parameters)

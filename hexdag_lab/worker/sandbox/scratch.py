@@ -3,7 +3,7 @@
 This process never runs that code, and never unpickles what comes back. It reads only plain data.
 
 What goes wrong is one of two things. An error of the code, which includes a limit that it has exceeded, is part of the
-`Outcome`, and its model can learn from it. A fault of the machine is raised, because no other code would mend it.
+`CodeOutcome`, and its model can learn from it. A fault of the machine is raised, because no other code would mend it.
 """
 
 from __future__ import annotations
@@ -54,7 +54,7 @@ class SandboxFault(HexdagError):
     """The machine could not run an agent's code. That is not the code's fault, so its model is not told."""
 
 
-class Outcome(NamedTuple):
+class CodeOutcome(NamedTuple):
     """What one run of an agent's code has printed, drawn, returned or raised."""
 
     printed: str
@@ -89,11 +89,11 @@ class Scratch:
             self._check_worker()
             self._attempt_for(run_cell, {}, {}).warm_up()
 
-    def run_cell(self, source: str) -> Outcome:
+    def run_cell(self, source: str) -> CodeOutcome:
         """Run a text like a notebook's cell, with the inputs as its variables."""
         return self._run(run_cell, {"source": source}, self._values)
 
-    def call_function(self, source: str, name: str, parameters: tuple[str, ...]) -> Outcome:
+    def call_function(self, source: str, name: str, parameters: tuple[str, ...]) -> CodeOutcome:
         """Call the function that a text defines, with the inputs that it has parameters for."""
         names = [parameter for parameter in parameters if parameter in self._values]
         return self._run(call_function, {"source": source, "name": name}, names)
@@ -112,7 +112,7 @@ class Scratch:
 
     # -- to the child
 
-    def _run(self, function: Callable[..., Any], params: dict[str, str], names: Iterable[str]) -> Outcome:
+    def _run(self, function: Callable[..., Any], params: dict[str, str], names: Iterable[str]) -> CodeOutcome:
         with off_the_loop(), self._slot():
             if not self._is_wanted():
                 raise Stopped
@@ -174,7 +174,7 @@ class Scratch:
 
     # -- from the child
 
-    def _outcome_of(self, got: Exchanged, attempt: ConfinedAttempt) -> Outcome:
+    def _outcome_of(self, got: Exchanged, attempt: ConfinedAttempt) -> CodeOutcome:
         if got.code is None:
             raise self._fault("the process that supervises the sandbox has died; run the node again")
         reply = reply_of(got)
@@ -191,7 +191,7 @@ class Scratch:
         if error and is_disk_full():
             raise self._fault("its temporary folder is full; free some space, and run the node again")
         seconds = got.seconds if reply is None else min(reply.report.seconds, got.seconds)
-        return Outcome(*_prints_and_plots(output), value, error, trace, seconds, files)
+        return CodeOutcome(*_prints_and_plots(output), value, error, trace, seconds, files)
 
     def _why_stopped(self, got: Exchanged, memory: int) -> str:
         seconds = self._computation.seconds

@@ -50,7 +50,7 @@ MAX_REJECTIONS = 20  #: of one call in one pass; a model that still repeats it w
 #: The tools that a node's own code has made. They may read its item, which their arguments do not show.
 closures_of_nodes = WeakSet[FunctionType]()
 #: The lab's own tools whose `key=` identifies the node's inputs, which therefore need not be read and hashed again.
-keyed_by_inputs = WeakSet[FunctionType]()
+keyed_by_inputs = WeakSet[Callable[..., Any]]()
 
 
 class _ArgumentsChanged(Exception):

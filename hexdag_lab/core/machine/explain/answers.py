@@ -8,7 +8,7 @@ from typing import NamedTuple
 from hexdag_lab.core.base.safe_text import safe, safe_line
 from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.wording import listed
-from hexdag_lab.core.dag.answer import Answer
+from hexdag_lab.core.dag.answer import CodeAnswer
 from hexdag_lab.core.dag.code.display.exported_answers import IsTaken, as_function, question_of, reads_pictures
 from hexdag_lab.core.dag.code.secrets import masked_code
 from hexdag_lab.core.dag.dag import Dag, Entry
@@ -72,7 +72,7 @@ def answer_of_node(state: RunState, name: str) -> ShownAnswer | None:
     return shown._replace(stale=why_words_are_stale(state, name), remarks=tuple(remarks))
 
 
-def _shown(dag: Dag, spec: NodeSpec, answer: Answer) -> ShownAnswer:
+def _shown(dag: Dag, spec: NodeSpec, answer: CodeAnswer) -> ShownAnswer:
     shown = ShownAnswer(spec.name, safe(question_of(spec)), code=safe(masked_code(answer.source)))
     above = dag.above(spec.name) if spec.name in dag else ()
     if spec.hides_result or any(dag.nodes[name].hides_result for name in above):
@@ -85,7 +85,7 @@ def _is_unreviewed(state: RunState, name: str) -> bool:
     return proposal is not None and review_of(state, proposal).is_unreviewed
 
 
-def _doubts(answer: Answer) -> list[str]:
+def _doubts(answer: CodeAnswer) -> list[str]:
     doubts = []
     if answer.sandbox is None:
         doubts.append("Its code runs without a sandbox, because its agent has sandbox=False.")

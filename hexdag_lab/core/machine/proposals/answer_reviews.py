@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from hexdag_lab.core.dag.answer import Answer
+from hexdag_lab.core.dag.answer import CodeAnswer
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.core.votes.ballot import OBJECTIONS, Ballot, Choice
@@ -22,7 +22,7 @@ class AnswerReview(NamedTuple):
     why_owner: WhyOwner  #: why the owner decides or has decided; `WHY_OWNER` has the words
 
 
-def answer_in(proposal: Proposal) -> Answer:
+def answer_in(proposal: Proposal) -> CodeAnswer:
     """Return the answer that a proposal with `is_answer` gives to its node."""
     answer = proposal.changeset.new_specs[proposal.answered_node].answer
     assert answer is not None
@@ -54,7 +54,7 @@ def approved_answer(state: RunState, name: str) -> Proposal | None:
     return next((proposal for proposal in answers if proposal.node == name and _is_origin(proposal, present)), None)
 
 
-def _is_origin(proposal: Proposal, answer: Answer | None) -> bool:
+def _is_origin(proposal: Proposal, answer: CodeAnswer | None) -> bool:
     """A revert may have brought an earlier answer back, and a person may have edited the code since."""
     proposed = answer_in(proposal)
     return answer is not None and (proposed.source_digest, proposed.words) == (answer.source_digest, answer.words)

@@ -1,4 +1,4 @@
-"""The proposal by which a node gives itself an `Answer`: what counts as one, who votes, and when it ends undecided.
+"""The proposal by which a node gives itself a `CodeAnswer`: what counts as one, who votes, and when it ends undecided.
 
 It needs no person, since its code stays in its agent's sandbox. `core.votes.policies.for_answers` counts its ballots.
 """

@@ -92,7 +92,7 @@ class _GraphChange(ProposalKind):
         apply_change(step, self.proposal.id, by)
 
 
-class _Answer(_GraphChange):
+class _AnswerWithCode(_GraphChange):
     def check(self, state: RunState) -> Proposal | Conflict | None:
         proposal = super().check(state)
         if not isinstance(proposal, Proposal):
@@ -243,7 +243,7 @@ def rules_for(proposal: Proposal) -> ProposalKind:
         case Proposal(steers=NewRules() as new):
             return _RuleChange(proposal, new)
         case Proposal(is_answer=True):
-            return _Answer(proposal)
+            return _AnswerWithCode(proposal)
         case Proposal(is_goal_note=True):
             return _GoalNote(proposal)
     return _GraphChange(proposal)

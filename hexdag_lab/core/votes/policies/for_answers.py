@@ -43,7 +43,7 @@ WHY_OWNER: dict[WhyOwner, str] = {
 NOT_REVIEWED = "not reviewed"
 
 
-class Ruling(NamedTuple):
+class AnswerRuling(NamedTuple):
     opinion: Opinion
     why_owner: WhyOwner = ""
 
@@ -59,13 +59,13 @@ class AnswerVote(WrappingPolicy):
     def evaluate(self, ballots: Ballots, electorate: Electorate, now: float) -> Opinion:
         return self.ruling(ballots, electorate, now).opinion
 
-    def ruling(self, ballots: Ballots, electorate: Electorate, now: float) -> Ruling:
+    def ruling(self, ballots: Ballots, electorate: Electorate, now: float) -> AnswerRuling:
         """Return the verdict, in which a no either sends the answer back or is a person's."""
         of_people, of_agents = _split(ballots, electorate)
         final_choices = OBJECTIONS if self.is_solo else (Choice.REQUEST_CHANGES,)
         for ballot in of_people:
             if ballot.choice in final_choices:
-                return Ruling(Opinion(Verdict.NO, f"{ballot.voter} said {ballot.choice.replace('_', ' ')}"))
+                return AnswerRuling(Opinion(Verdict.NO, f"{ballot.voter} said {ballot.choice.replace('_', ' ')}"))
 
         ruling = self._by_policy(ballots, electorate, now)
         choices_of_people = {ballot.choice for ballot in of_people}
@@ -86,20 +86,20 @@ class AnswerVote(WrappingPolicy):
         if not can_go_back and owners_ruling.opinion.verdict is Verdict.YES:
             return owners_ruling
         if missing_agents := _missing_agents(ballots, electorate):  # one new answer has to meet all reasons
-            return Ruling(waiting_for(missing_agents))
+            return AnswerRuling(waiting_for(missing_agents))
         if can_go_back:
-            return Ruling(Opinion(Verdict.NO, f"sent back by {', '.join(ballot.voter for ballot in reasons)}"))
+            return AnswerRuling(Opinion(Verdict.NO, f"sent back by {', '.join(ballot.voter for ballot in reasons)}"))
         return owners_ruling
 
-    def _by_policy(self, ballots: Ballots, electorate: Electorate, now: float) -> Ruling:
+    def _by_policy(self, ballots: Ballots, electorate: Electorate, now: float) -> AnswerRuling:
         if electorate.lacks_models:
             return _by_owner(ballots, electorate, "hidden_data")
         if self.is_solo:
-            return Ruling(self._by_agents(ballots, electorate))
+            return AnswerRuling(self._by_agents(ballots, electorate))
         opinion = opinion_of(self.policy, ballots, electorate, now)
         if opinion.verdict is Verdict.NO and opinion.expired:
             opinion = opinion_of(self.policy, ballots, electorate, electorate.opened_at)
-        return Ruling(opinion)
+        return AnswerRuling(opinion)
 
     def _by_agents(self, ballots: Ballots, electorate: Electorate) -> Opinion:
         owners_opinion = _by_owner(ballots, electorate, "").opinion
@@ -163,12 +163,12 @@ def _split(ballots: Ballots, electorate: Electorate) -> tuple[list[Ballot], list
     return [ballot for seat, ballot in cast if seat.human], [ballot for seat, ballot in cast if not seat.human]
 
 
-def _by_owner(ballots: Ballots, electorate: Electorate, why: WhyOwner) -> Ruling:
+def _by_owner(ballots: Ballots, electorate: Electorate, why: WhyOwner) -> AnswerRuling:
     """An owner who abstains is still awaited, since nobody else could decide."""
     owner = electorate.owner
     ballot = ballots.get(owner)
     if ballot is not None and ballot.choice is Choice.APPROVE:
-        return Ruling(Opinion(Verdict.YES, f"{owner} approved"), why)
+        return AnswerRuling(Opinion(Verdict.YES, f"{owner} approved"), why)
     if ballot is not None and ballot.choice is Choice.REJECT:
-        return Ruling(Opinion(Verdict.NO, f"{owner} said reject"), why)
-    return Ruling(waiting_for((owner,), WHY_OWNER.get(why, "")), why)
+        return AnswerRuling(Opinion(Verdict.NO, f"{owner} said reject"), why)
+    return AnswerRuling(waiting_for((owner,), WHY_OWNER.get(why, "")), why)

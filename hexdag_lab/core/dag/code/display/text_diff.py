@@ -19,7 +19,7 @@ from typing import Any, NamedTuple
 from hexdag_lab.core.base.safe_text import python_lines, visible
 from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.wording import natural
-from hexdag_lab.core.dag.answer import Answer
+from hexdag_lab.core.dag.answer import CodeAnswer
 from hexdag_lab.core.dag.cells import Prompts
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.code.identity.function_code import defaults_in
@@ -194,7 +194,7 @@ class Differ:
                 steps.append(self._add_step(name, old, new, still_used))
         self._steps += in_running_order(steps, change.edges_added)
 
-    def _add_answer_diff(self, name: str, old: Answer | None, new: Answer | None) -> None:
+    def _add_answer_diff(self, name: str, old: CodeAnswer | None, new: CodeAnswer | None) -> None:
         """Add the whole code of a node's answer, since a voter has to judge all of it, and not only its changes."""
         if old == new:
             return
@@ -428,7 +428,7 @@ class Differ:
         return secrets
 
 
-def _answer_text(answer: Answer | None) -> str:
+def _answer_text(answer: CodeAnswer | None) -> str:
     if answer is None:
         return ""
     code = masked_code(answer.source).rstrip()
