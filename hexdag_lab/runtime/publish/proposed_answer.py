@@ -18,7 +18,7 @@ from hexdag_lab.core.runs.run import Tried
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.serialization.preview import NONE, Preview
 
-ReadValue = Callable[[str, int, ValueRef], Any]
+ReadResultOf = Callable[[str, int, ValueRef], Any]
 
 
 class ProposedAnswer:
@@ -45,8 +45,8 @@ class ProposedAnswer:
         proposal: Proposal,
         state: RunState,
         viewer: str | None,
-        read: ReadValue,
-        preview: Callable[[ReadValue, str, Tried], Preview],
+        read: ReadResultOf,
+        preview: Callable[[ReadResultOf, str, Tried], Preview],
     ) -> None:
         self._proposal, self._state, self._viewer, self._read, self._preview = proposal, state, viewer, read, preview
         answer = answer_reviews.answer_in(proposal)
