@@ -1,0 +1,158 @@
+"""The order in which a run's findings are read: its final answer, what people have decided, and then its tasks."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import islice, takewhile
+from typing import NamedTuple, TypedDict
+
+from hexdag_lab.core.base.secrets import masked_words
+from hexdag_lab.core.base.speedups import last_answer, last_answer_to_all
+from hexdag_lab.core.base.wording import counted, natural
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.tasks import is_task, task_of
+from hexdag_lab.core.machine.explain.title import title_of
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.core.votes.agent import Seat
+from hexdag_lab.core.votes.ballot import BY_EDIT, Ballot, Choice
+
+from .tool_calls import shown_to
+from .wording import clean
+
+MAX_FINAL = 6  #: last nodes; more of them are a sweep, and no answer
+MAX_TITLE = 120  #: characters
+MAX_REASON = 2000  #: characters
+_VERBS = {
+    Choice.APPROVE: "approved",
+    Choice.REJECT: "rejected",
+    Choice.REQUEST_CHANGES: "asked for changes to",
+    Choice.WAS_DONE: "marked as done",
+}
+
+
+class TaskGroup(NamedTuple):
+    """The tasks of one agent in one wave."""
+
+    wave: int
+    agent: str
+    nodes: tuple[str, ...]
+
+
+class PersonDecision(TypedDict):
+    """A person's vote, in the parts of a sentence: marie rejected `publish` in Edition Dutch: "Old prices"."""
+
+    proposal: str
+    at: float
+    by: str
+    verb: str
+    is_no: bool  #: also for a request for changes, an edit and a corrected call
+    tool: str  #: empty unless the vote was on a call
+    subject: str  #: the proposal's title; for a call, that of its node
+    reason: str
+
+
+def has_tasks(state: RunState) -> bool:
+    return bool(_all_groups(state))
+
+
+def task_groups(state: RunState) -> list[TaskGroup]:
+    """Return the tasks that are not in the final answer, later waves first."""
+    final = set(final_nodes(state.dag))
+    groups = []
+    for group in _all_groups(state):
+        if not final.isdisjoint(group.nodes):
+            group = group._replace(nodes=tuple(name for name in group.nodes if name not in final))
+        if group.nodes:
+            groups.append(group)
+    return groups
+
+
+def _all_groups(state: RunState) -> list[TaskGroup]:
+    return [] if state.queue is not None else _groups_of(state.dag, state.seats)
+
+
+@last_answer_to_all  # screens ask at every update
+def _groups_of(dag: Dag, seats: Mapping[str, Seat]) -> list[TaskGroup]:
+    computing = {name for name, seat in seats.items() if seat.computes}
+    members: dict[tuple[int, str], list[str]] = {}
+    for name, entry in dag.entries.items():
+        spec = entry.spec
+        if spec.agent is not None and (is_task(spec) or spec.answer is not None or spec.agent in computing):
+            members.setdefault((dag.level(name), spec.agent), []).append(name)
+    groups = [TaskGroup(wave, agent, tuple(sorted(names, key=natural))) for (wave, agent), names in members.items()]
+    return sorted(groups, key=lambda group: (-group.wave, natural(group.agent)))
+
+
+@last_answer
+def final_nodes(dag: Dag) -> list[str]:
+    """Return the nodes that no other node reads, later waves first. Of too many, only the last wave counts, or none."""
+    ends = (name for wave in reversed(dag.waves) for name in wave if not dag.dependents(name))
+    names = list(islice(ends, MAX_FINAL + 1))
+    if len(names) > MAX_FINAL:
+        names = list(dag.waves[-1])
+    return names if len(names) <= MAX_FINAL else []
+
+
+def node_title(dag: Dag, name: str) -> str:
+    task = task_of(dag.nodes[name]) if name in dag else None
+    return name if task is None else clean(task.shown_title, MAX_TITLE)
+
+
+def group_title(dag: Dag, nodes: Sequence[str]) -> str:
+    """Return "Translate × 24" if all titles begin alike, and else "24 tasks"."""
+    if len(nodes) == 1:
+        return node_title(dag, nodes[0])
+    start = shared_start([node_title(dag, name) for name in nodes])
+    return f"{start} × {len(nodes):,}" if start else counted(len(nodes), "task")
+
+
+def shared_start(titles: Sequence[str]) -> str:
+    """Return the words with which all titles begin."""
+    columns = zip(*(title.split() for title in titles), strict=False)
+    return " ".join(words[0] for words in takewhile(lambda words: len(set(words)) == 1, columns))
+
+
+def is_hidden(dag: Dag, name: str) -> bool:
+    """Whether a node, or one above it, has `preview=False`, so that its calls and errors may quote hidden data."""
+    return name in dag and any(dag.nodes[each].hides_result for each in (name, *dag.above(name)))
+
+
+def decisions_of_people(state: RunState, viewer: str | None = None) -> list[PersonDecision]:
+    """Return people's votes on what others have proposed, oldest first. Without a viewer, sealed ones are left out."""
+    decisions = [decision for proposal in state.proposals.values() for decision in _votes_on(state, proposal, viewer)]
+    return sorted(decisions, key=lambda decision: decision["at"])
+
+
+def _votes_on(state: RunState, proposal: Proposal, viewer: str | None) -> Iterator[PersonDecision]:
+    people = {ballot.voter for ballot in proposal.ballots_of_people} | {state.owner}
+    if proposal.call is None:
+        people.discard(proposal.by)
+    if people.isdisjoint(proposal.cast()):
+        return
+    node = proposal.node if proposal.call is None else proposal.call.node
+    dag = state.versions[proposal.base - 1].dag
+    subject = title_of(state, proposal)
+    if proposal.call is not None:
+        subject = node_title(dag, proposal.call.node)
+    elif proposal.is_answer:
+        subject = f"the answer to {node_title(dag, proposal.answered_node)}"
+    is_private = is_hidden(dag, node or "")  # a reason may quote arguments, or a result
+    for ballot in shown_to(state, proposal, viewer or "").seen_by(viewer or "", state.policy_for(proposal)):
+        if ballot.voter in people and ballot.present and ballot.choice in _VERBS:
+            yield {
+                "proposal": proposal.id,
+                "at": ballot.at,
+                "by": clean(ballot.voter, MAX_TITLE),
+                "verb": _verb(ballot),
+                "is_no": ballot.overrules,
+                "tool": "" if proposal.call is None else clean(proposal.call.name, MAX_TITLE),
+                "subject": clean(subject, MAX_TITLE),
+                "reason": "" if is_private else clean(masked_words(ballot.reason), MAX_REASON),
+            }
+
+
+def _verb(ballot: Ballot) -> str:
+    if ballot.via == BY_EDIT:
+        return "edited"
+    return "corrected and approved" if ballot.arguments else _VERBS[ballot.choice]
