@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import NamedTuple, TypedDict
 
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.answer import CodeAnswer, InputMark
@@ -11,6 +11,16 @@ from .sandbox import Sandbox
 
 RUNS_ANSWER = "answer"  #: as `Task.runs`: the code of the node's answer runs in place of its agent
 TRY_SECONDS = 120.0  #: for each run of an agent's code, unless its node has a `timeout=`
+
+
+class TryOutput(TypedDict):
+    """What a person is shown of a try. It is stored with the try's step, so it has only plain data."""
+
+    printed: str  #: with the value of the last line
+    value: str  #: what the function that it has defined returns, as text
+    error: str
+    seconds: float
+    is_sandboxed: bool
 
 
 class SentBack(NamedTuple):

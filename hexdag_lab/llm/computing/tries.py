@@ -25,7 +25,7 @@ from hexdag_lab.core.dag.code.proposed_text.answer_function import (
     reads_any,
     tries_to_define,
 )
-from hexdag_lab.core.runs.computation import Computation
+from hexdag_lab.core.runs.computation import Computation, TryOutput
 from hexdag_lab.core.runs.run import NodeState, Tried
 from hexdag_lab.llm.working.tool_results import LabResult
 from hexdag_lab.serialization import stored, values
@@ -57,6 +57,7 @@ class TryRecord(TypedDict):
     source: str | None  #: the function that it has defined; empty if the try has failed, and None if it has none
     outcome: str  #: the end of `text`, which is about the lab's call of that function
     tried: Any  #: the encoded `Tried` of that call; None unless it has worked
+    output: TryOutput
 
 
 class TriedFunction(NamedTuple):
@@ -79,6 +80,7 @@ class Tries:
         # By place, since the calls of one answer run side by side.
         self._definitions: dict[TryPlace, TriedFunction] = {}
         self._matter = _matter_of(ctx.task.computation)
+        self._is_sandboxed = ctx.task.computation.sandbox is not None
         self._has_fault = False
 
         def python(code: str) -> Any:  # pydantic-ai would warn that a `TryRecord` has no schema
@@ -137,9 +139,9 @@ class Tries:
 
     def _run(self, code: str) -> TryRecord:
         outcome = self._scratch.run_cell(code)
-        texts = (outcome.printed, outcome.traceback)
-        output = "\n".join(cut(text.rstrip(), MAX_PRINTED) for text in texts if text.strip())
-        step = TryRecord(text="", pictures=[], source=None, outcome="", tried=None)
+        printed, error = _excerpt(outcome.printed), _excerpt(outcome.traceback)
+        output = "\n".join(filter(None, [printed, error]))
+        step = self._new_record(None, "", error=error)
         source = function_in(code, self._ctx.node)
         if outcome.error and tries_to_define(code, self._ctx.node):
             step["source"] = ""
@@ -147,28 +149,39 @@ class Tries:
             step = self._call(source)
         # A try that calls its own function has drawn the same chart.
         pictures = step["pictures"] or list(outcome.plots)
-        lines = [framed_whole(masked_text(output), PYTHON)] if output else []
+        lines = [framed_whole(output, PYTHON)] if output else []
         if step["outcome"]:
             lines.append(step["outcome"])
         if len(pictures) > MAX_PLOTS:
             lines.append(prompts.MORE_PLOTS.format(most=MAX_PLOTS, count=len(pictures)))
         step["text"] = "\n".join(lines) or prompts.NO_OUTPUT
         step["pictures"] = pictures[:MAX_PLOTS]
+        step["output"]["printed"] = printed
+        step["output"]["seconds"] += outcome.seconds
         return step
 
     def _call(self, source: str) -> TryRecord:
         name = self._name
         if unknown := self._unknown_parameters(source):
             text = prompts.UNKNOWN_PARAMETER.format(name=name, parameter=unknown[0], first_line=self.first_line)
-            return TryRecord(text=text, pictures=[], source=source, outcome=text, tried=None)
+            return self._new_record(source, text, error=text)
         outcome = call_answer(self._ctx, self._scratch, source)
         if outcome.error:
-            error = framed_whole(masked_text(cut(outcome.traceback, MAX_PRINTED)), PYTHON)
-            text = prompts.CALL_FAILS.format(name=name, error=error)
-            return TryRecord(text=text, pictures=[], source=source, outcome=text, tried=None)
-        text = prompts.VALUE.format(name=name, value=framed_whole(value_text(outcome.value), PYTHON))
-        tried = encode(self._stored(outcome))
-        return TryRecord(text=text, pictures=pictures_in(outcome.value), source=source, outcome=text, tried=tried)
+            error = masked_text(cut(outcome.traceback, MAX_PRINTED))
+            text = prompts.CALL_FAILS.format(name=name, error=framed_whole(error, PYTHON))
+            return self._new_record(source, text, error=error, seconds=outcome.seconds)
+        value = value_text(outcome.value)
+        text = prompts.VALUE.format(name=name, value=framed_whole(value, PYTHON))
+        step = self._new_record(source, text, value=value, seconds=outcome.seconds)
+        step["pictures"] = pictures_in(outcome.value)
+        step["tried"] = encode(self._stored(outcome))
+        return step
+
+    def _new_record(
+        self, source: str | None, text: str, *, value: str = "", error: str = "", seconds: float = 0.0
+    ) -> TryRecord:
+        output = TryOutput(printed="", value=value, error=error, seconds=seconds, is_sandboxed=self._is_sandboxed)
+        return TryRecord(text=text, pictures=[], source=source, outcome=text, tried=None, output=output)
 
     def _unknown_parameters(self, source: str) -> list[str]:
         parameters = parameters_in(source, self._ctx.node)
@@ -189,6 +202,10 @@ class Tries:
         digest = sha256(data).hexdigest()
         self._ctx._send(CodeBlob(digest, data))  # the lab stores it before it reads the next report
         return digest
+
+
+def _excerpt(text: str) -> str:
+    return masked_text(cut(text.rstrip(), MAX_PRINTED))
 
 
 def _matter_of(computation: Computation) -> list[str]:

@@ -14,6 +14,7 @@ from hexdag_lab.runtime.publish.conversations.conversation import (
     argument_texts,
     changed_texts,
     in_reading_order,
+    readable_result,
     tried_code,
 )
 from hexdag_lab.runtime.publish.conversations.reader import ConversationReader
@@ -23,6 +24,7 @@ from .call_fields import field_data
 from .call_messages import read_inline
 from .conversation_data import ConversationAsked, ThreadData, TurnData
 from .questions import asked as open_questions
+from .steps import shown_step
 from .tool_calls import call_row, shown_to
 from .wording import clean
 
@@ -98,12 +100,16 @@ class ConversationPage:
         }
         if changes := changed_texts(turn):
             data["changes"] = [(name, within(proposed), within(ran)) for name, proposed, ran in changes]
-        if code := tried_code(turn):
-            data["code"] = within(code)
+        if (readable := readable_result(turn.result or "")) != (turn.result or ""):
+            data["readable"] = within(readable)
         if turn.injected:
             data["injected"] = field_data(turn.injected)
         for image in turn.images:
             self._add_image(data, image)
+        if turn.output or tried_code(turn):
+            data["tried"] = shown_step(turn, within)
+            data["tried"]["plots"] = data["images"]
+            data["images"] = []
         self._add_decision(data)
         return data
 
@@ -142,5 +148,5 @@ class ConversationPage:
         for id_, data in self.turns.items():
             if (step := steps.get(data["step_id"])) is not None and step.kind != "receive":
                 is_object = step.kind == "tool" and step.state == "done" and not reader.has_plain_result(step)
-                has_no_result = step.kind == "model" or "code" in data or id_ + RESULT in self.turns
+                has_no_result = step.kind == "model" or "tried" in data or id_ + RESULT in self.turns
                 data["rewind"] = "afresh" if has_no_result or is_object else "edit"

@@ -36,6 +36,27 @@ class ConversationAsked(TypedDict):
     whole: NotRequired[list[str]]
 
 
+class ShownStep(TypedDict):
+    """A try, or another call of a tool."""
+
+    title: str  # "Try 2", or the name of the tool
+    number: int  # of a try; 0 for another tool
+    about: str  # such as "ran in the sandbox, 0.3 s", or "running"
+    code: str
+    arguments: list[tuple[str, str]]  # of a tool that takes no code
+    output: str  # what a try has printed, with the value of its last line; or the result of a tool
+    value: str  # what the function returns that a try has defined
+    error: str
+    plots: list[str]  # `data:` URLs
+
+
+class LatestStep(TypedDict):
+    """How far the agent of a node has got."""
+
+    doing: str  # follows the agent's name: "is reading the output of try 2"; empty unless the node runs
+    step: ShownStep | None  # None until it has called a tool
+
+
 class TurnData(TypedDict):
     """A `ConversationTurn`.
 
@@ -70,7 +91,8 @@ class TurnData(TypedDict):
     waited: float
     cost: float | None
     changes: NotRequired[list[tuple[str, str, str]]]
-    code: NotRequired[str]  # of a try in the sandbox, in place of the arguments
+    tried: NotRequired[ShownStep]  # code that it has run, in place of the arguments and the result
+    readable: NotRequired[str]  # a result whose JSON would hide the line breaks of its texts
     injected: NotRequired[list[FieldData]]
     done_at: NotRequired[float]
     rewind: NotRequired[Literal["afresh", "edit"]]

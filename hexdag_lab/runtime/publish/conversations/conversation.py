@@ -7,16 +7,21 @@ import shutil
 import textwrap
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
+from itertools import repeat
 from typing import Any, Literal
 
 from hexdag_lab.core.base.safe_text import safe, safe_line, visible
 from hexdag_lab.core.base.wording import shortened
+from hexdag_lab.core.runs.computation import TryOutput
 from hexdag_lab.core.runs.model_calls import NO_CALLS, CallTotals
+
+from .call_content import parsed
 
 TurnRole = Literal["speaker", "system", "user", "model", "tool", "action", "question", "receive", "result"]
 
 MAX_LINES = 24  #: of a message, unless all is asked for
 MAX_RESULT_LINES = 3
+MAX_DEPTH = 8  #: of an outline; what lies deeper stays JSON
 MIN_WIDTH, MAX_WIDTH = 20, 120  #: columns
 MARGIN = 13  #: columns for the number of a step and the role
 
@@ -50,6 +55,8 @@ class ConversationTurn:
         waited: The seconds from `began` on that it has waited for people or a message.
         cost: Dollars, for a replay when it was sent; None if unknown. It is an upper bound if it `is_estimate`.
         replayed: Whether it got a recorded result.
+        try_number: For a try of an agent that computes, its number from 1 on; else 0.
+        output: The parts of that try's result, once it has ended; else None.
     """
 
     role: TurnRole
@@ -77,6 +84,8 @@ class ConversationTurn:
     cost: float | None = field(default=0.0, repr=False)
     is_estimate: bool = field(default=False, repr=False)
     replayed: bool = field(default=False, repr=False)
+    try_number: int = field(default=0, repr=False)
+    output: TryOutput | None = field(default=None, repr=False)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -149,15 +158,51 @@ def in_reading_order(turns: Sequence[ConversationTurn]) -> Iterator[tuple[int, C
 
 
 def argument_texts(turn: ConversationTurn) -> list[tuple[str, str]]:
-    """Return the names and values of a tool's arguments, so that no value can imitate another argument."""
+    """Return the names and values of a tool's arguments, so that no value can imitate another argument.
+
+    A value is JSON, unless it has a text with line breaks. It then has several lines, and is shown as a block."""
     arguments = (turn.arguments or {}).items()
-    return [(visible(name), visible(json.dumps(value, ensure_ascii=False))) for name, value in arguments]
+    return [(visible(name), "\n".join(map(visible, _outline(value)))) for name, value in arguments]
+
+
+def readable_result(result: str) -> str:
+    """Return a tool's result as it is, unless it is JSON that would hide the line breaks of its texts."""
+    value = parsed(result) if "\\n" in result else None
+    return "\n".join(_outline(value)) if _has_line_breaks(value) else result
+
+
+def _has_line_breaks(value: Any) -> bool:
+    return any(isinstance(leaf, str) and "\n" in leaf for leaf in _leaves(value))
+
+
+def _leaves(value: Any) -> Iterator[Any]:
+    parts = [value]  # no recursion, since a model may nest without end
+    while parts:
+        part = parts.pop()
+        if isinstance(part, dict | list):
+            parts += part.values() if isinstance(part, dict) else part
+        else:
+            yield part
+
+
+def _outline(value: Any, depth: int = 0) -> list[str]:
+    """Return the lines of a value. Its texts with line breaks stand as they are, indented below their names."""
+    if depth > MAX_DEPTH or not _has_line_breaks(value):
+        return [json.dumps(value, ensure_ascii=False)]
+    if isinstance(value, str):
+        return value.replace("\r\n", "\n").split("\n")
+    parts = [(f"{name}:", part) for name, part in value.items()] if isinstance(value, dict) else zip(repeat("-"), value)
+    lines = []
+    for label, part in parts:
+        inner = _outline(part, depth + 1)
+        lines += [f"{label} {inner[0]}"] if len(inner) == 1 else [label, *(f"  {line}" for line in inner)]
+    return lines
 
 
 def tried_code(turn: ConversationTurn) -> str:
     """Return the code of a call of the tool `python`, which is read as code; empty for any other turn."""
     arguments = turn.arguments or {}
-    is_try = turn.role == "tool" and turn.name == "python" and list(arguments) == ["code"]
+    is_try = turn.role == "tool" and (turn.name == "python" or turn.output is not None) and list(arguments) == ["code"]
     return arguments["code"] if is_try and isinstance(arguments["code"], str) else ""
 
 

@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import json
-import re
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import cache, partial
-from typing import Any
+from typing import Any, TypeGuard
 
 from hexdag_lab.core.base.errors import HexdagError, SchemaError
 from hexdag_lab.core.base.secrets import masked_words
+from hexdag_lab.core.machine.answers import computes
 from hexdag_lab.core.machine.explain import dry_runs
 from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.steps.record import StepEntry
 from hexdag_lab.core.runs.run import NodeRecord, NodeState
 from hexdag_lab.core.runs.value import DATA_CODECS, ValueRef
 from hexdag_lab.model_calls.formats.format import ModelAnswer
@@ -20,8 +21,9 @@ from hexdag_lab.runtime.publish.call_list import ModelCall
 from hexdag_lab.runtime.publish.case_passes import was_stage
 from hexdag_lab.runtime.publish.item_cells import plain_data, shown_text
 from hexdag_lab.runtime.publish.item_list import ItemReader, ReadBatch
+from hexdag_lab.runtime.publish.latest_passes import PassEntry
 from hexdag_lab.runtime.publish.replay_notes import end_in_scope
-from hexdag_lab.runtime.publish.run_view import RunView, case_view, preview_in, why_no_text
+from hexdag_lab.runtime.publish.run_view import RunView, case_view, preview_in, step_reader, why_no_text
 from hexdag_lab.runtime.publish.step_list import RecordedStep, describe_receive
 from hexdag_lab.runtime.publish.step_reader import StepReader
 from hexdag_lab.runtime.publish.trial_reader import TrialReader
@@ -31,12 +33,11 @@ from .call_content import CallContent, ContentReader
 from .conversation import ConversationTurn, RecordedConversation
 from .rewinds import edited_step
 from .transcript import Transcript
+from .tries import PRESENT_CODE, TRY, as_try
 
 MAX_RESULT = 2_000_000  #: bytes of a tool's result that are read
 NO_CONTENT = CallContent(ModelAnswer())
 DRY_RUN = "No action has run in this trial. Their results come from dry_run=."
-
-_FRAME = re.compile(r'<untrusted from="\w+">\n?|\n?</untrusted>')  # it is for the model, and only hinders a person
 
 
 class ConversationReader:
@@ -88,9 +89,10 @@ class ConversationReader:
         if case is None:
             self._check(item)
         key = None if item is None else passes.key_of(item)
-        self.steps = list(steps.of_pass(passes.entries(key)))
+        entries = passes.entries(key)
+        self.steps = list(steps.of_pass(entries))
         self._transcribe(view)
-        turns = self._transcript.turns
+        turns = self._with_tries(self._transcript.turns, entries)
         if end := end_in_scope(view, passes.scope(key)):
             call, why = end
             warning = why[0].upper() + why[1:]
@@ -147,11 +149,40 @@ class ConversationReader:
                 is_read = bool(step.message) and self._has_value(view, step)
                 message = shown_text(self.values[step.id]) if is_read else step.result
                 transcript.add_receive(index, step, outcome, message)
-            elif self._has_value(view, step):
-                transcript.add_tool(index, step, result_text(_output_of(step, self.values[step.id])))
             else:
-                transcript.add_tool(index, step, step.result, is_preview=step.result is not None)
+                self._add_tool(view, transcript, index, step)
         self._transcript, self._read_steps = transcript, read_steps
+
+    def _add_tool(self, view: RunView, transcript: Transcript, index: int, step: RecordedStep) -> None:
+        if self._has_value(view, step):
+            transcript.add_tool(index, step, result_text(self.values[step.id]))
+        else:
+            transcript.add_tool(index, step, step.result, is_preview=step.result is not None)
+
+    def read_tools(self, view: RunView, *, last: int = 0) -> list[ConversationTurn]:
+        """Return only the node's own calls of tools, or the `last` few. It is quick, since it reads no prompt."""
+        self.state = view.state
+        steps = step_reader(view)
+        entries = [entry for entry in steps.passes(self._node).entries(None) if _is_tool(entry)]
+        transcript = Transcript()
+        for index, step in enumerate(steps.of_pass(entries[-last:])):
+            if not step.depth:
+                self._add_tool(view, transcript, index, step)
+        turns = self._with_tries(transcript.turns, entries)
+        return [_without_keys(turn, self._mask) for turn in turns if turn.step_id]
+
+    def _with_tries(self, turns: list[ConversationTurn], entries: Sequence[PassEntry]) -> list[ConversationTurn]:
+        spec = self.state.dag.nodes.get(self._node)
+        if spec is None or not computes(self.state, spec):
+            return turns
+        tools = list(filter(_is_tool, entries))
+        tries = (entry.id for entry in tools if entry.intent.name == TRY)
+        numbers = {id_: number for number, id_ in enumerate(tries, 1)}
+        numbers |= {entry.id: 0 for entry in tools if entry.intent.name == PRESENT_CODE}
+        return [
+            as_try(turn, numbers[turn.step_id], self.values.get(turn.step_id)) if turn.step_id in numbers else turn
+            for turn in turns
+        ]
 
     def has_plain_result(self, step: RecordedStep) -> bool:
         """Whether a tool's result is plain data. The fields of an object are only shown, and cannot stand in for it."""
@@ -203,6 +234,10 @@ class ConversationReader:
         return "", str(rec.failure or "") if rec.state is NodeState.FAILED else ""
 
 
+def _is_tool(entry: PassEntry) -> TypeGuard[StepEntry]:
+    return isinstance(entry, StepEntry) and entry.intent.kind not in ("question", "receive")
+
+
 def _without_keys(turn: ConversationTurn, mask: Callable[[str], str]) -> ConversationTurn:
     """A prompt has the real keys of its task, notes and goal, and a model may repeat them."""
     texts = {name: getattr(turn, name) for name in ("text", "thinking", "told", "result", "error")}
@@ -223,9 +258,3 @@ def result_text(value: Any) -> str:
     except (TypeError, ValueError):
         return repr(value)
     return text if json.loads(text) == value else repr(value)
-
-
-def _output_of(step: RecordedStep, value: Any) -> Any:
-    """Return a tool's result. That of a try in the sandbox is the lab's own record, whose text is the output."""
-    is_try = step.name == "python" and isinstance(value, dict) and {"text", "pictures"} <= value.keys()
-    return _FRAME.sub("", str(value["text"])) if is_try else value

@@ -12,6 +12,7 @@ import { WaitingCall } from "../review/tool_calls.tsx";
 import { Markdown } from "../text/markdown.tsx";
 import { WordDiff } from "../text/word_diff.tsx";
 import type { ConversationBench } from "./channel.ts";
+import { Step } from "./step.tsx";
 
 export type TurnHost = {
   shown: ConversationData;
@@ -25,7 +26,7 @@ export type TurnHost = {
 type Props = { id: string; turn: TurnData; host: TurnHost };
 type RewindKind = NonNullable<TurnData["rewind"]> | "asker";
 
-const MAX_UNFOLDED = { message: 1500, repeated: 80, result: 240, argument: 120, system: 70 }; // characters
+const MAX_UNFOLDED = { message: 1500, repeated: 80, result: 240, text: 400, argument: 120, system: 70 }; // characters
 const CHARACTERS_A_LINE = 40; // a text of many short lines is long too
 const MAX_INDENT = 3;
 const AFTER_REPLAY: Record<RewindKind, string> = {
@@ -99,7 +100,7 @@ export function Turn({ id, turn, host, asker }: Props & { asker: TurnData | unde
   const waits = turn.vote ?? turn.question;
   return (
     <Row label={turn.role} id={id} depth={turn.depth}>
-      <div class={isMessage ? "" : `step ${waits ? "waits" : ""}`} tabIndex={waits && -1}>
+      <div class={isMessage || (turn.tried && !waits) ? "" : `step ${waits ? "waits" : ""}`} tabIndex={waits && -1}>
         {(turn.rewind ?? asker?.rewind) && (
           <span class="rewinding">
             {turn.rewind === "edit" && button("edit", "Edit")}
@@ -157,6 +158,14 @@ function Waiting({ turn, host }: Omit<Props, "id">) {
 }
 
 function Content({ id, turn, host }: Props) {
+  if (turn.tried) {
+    return (
+      <>
+        <Step of={turn.tried} />
+        <Rest id={id} turn={turn} host={host} />
+      </>
+    );
+  }
   const isWhole = host.whole.includes(id);
   const isRepeated = turn.role === "user" && host.shownAbove.some((text) => turn.text.includes(text));
   const most = isRepeated ? MAX_UNFOLDED.repeated : MAX_UNFOLDED.message;
@@ -189,7 +198,7 @@ function Content({ id, turn, host }: Props) {
       ))}
       {turn.result !== null && (
         <div class="verbatim returned">
-          <Long text={turn.result || '""'} most={MAX_UNFOLDED[turn.code ? "message" : "result"]} isWhole={isWhole} />
+          <Long text={turn.readable ?? (turn.result || '""')} most={MAX_UNFOLDED.result} isWhole={isWhole} />
         </div>
       )}
       {turn.error && <div class="verbatim bad">✕ {turn.error}</div>}
@@ -216,16 +225,15 @@ const asMessage = (text: string) =>
   /^\s*(\{|\[\s*[{"])/.test(text) ? <div class="verbatim">{text}</div> : <Markdown text={text} />;
 
 function Signature({ turn, isWhole = false }: { turn: TurnData; isWhole?: boolean }) {
-  if (turn.code) {
-    return (
-      <pre class="tried-code">
-        <Long text={turn.code} most={MAX_UNFOLDED.message} isWhole={isWhole} />
-      </pre>
-    );
-  }
   const listed = turn.arguments?.map(([name, text], k) => [
     `${k ? ", " : ""}${name}=`,
-    <Long text={text} most={MAX_UNFOLDED.argument} isWhole={isWhole} />,
+    text.includes("\n") ? (
+      <span class="text-argument">
+        <Long text={text} most={MAX_UNFOLDED.text} isWhole={isWhole} />
+      </span>
+    ) : (
+      <Long text={text} most={MAX_UNFOLDED.argument} isWhole={isWhole} />
+    ),
   ]);
   return (
     <code>

@@ -16,13 +16,15 @@ const known = new WeakMap<Line, Token[]>();
 export function tokensOf(line: Line, hunk: Hunk): Token[] {
   if (!known.has(line)) {
     const side = hunk.lines.filter(({ sign }) => sign !== (line.sign === "-" ? "+" : "-"));
-    const found = highlighted(side.map(({ text }) => (text.length > LONGEST_LINE ? "" : text)).join("\n"));
+    const found = highlighted(side.map(({ text }) => text));
     side.forEach((each, k) => known.set(each, found[k] ?? []));
   }
   return known.get(line) ?? [];
 }
 
-function highlighted(code: string): Token[][] {
+/** Returns the tokens of each line. */
+export function highlighted(texts: string[]): Token[][] {
+  const code = texts.map((text) => (text.length > LONGEST_LINE ? "" : text)).join("\n");
   const lines: Token[][] = [[]];
   const open: string[] = [];
   let at = 0;

@@ -1,0 +1,25 @@
+"""The tries of an agent that computes, as turns of its conversation."""
+
+from __future__ import annotations
+
+from base64 import b64encode
+from dataclasses import replace
+from typing import Any
+
+from hexdag_lab.core.runs.computation import TryOutput
+
+from .conversation import ConversationTurn
+
+TRY = "python"  #: the name of a try's step
+PRESENT_CODE = "present_code"  #: that of the step which runs the code that a node has already
+
+
+def as_try(turn: ConversationTurn, number: int, record: Any) -> ConversationTurn:
+    """Return a try's turn with its output. `record` is the step's result; None while it runs, or if it is hidden."""
+    turn = replace(turn, try_number=number)
+    if record is None:
+        return turn
+    output: TryOutput = record["output"]
+    plots = tuple(f"data:image/png;base64,{b64encode(plot.png).decode()}" for plot in record["pictures"])
+    result = "\n".join(filter(None, [output["printed"], output["value"]]))
+    return replace(turn, output=output, result=result or None, told="", error=output["error"], images=plots)
