@@ -1,0 +1,99 @@
+"""The types of a finding: what one node has found. No text in them is HTML, and none has a key."""
+
+from typing import Any, Literal, NotRequired
+
+from typing_extensions import TypedDict
+
+FindingState = Literal["waiting", "working", "proposed", "done", "failed", "skipped"]
+PartKind = Literal["markdown", "text", "number", "table", "picture", "chart", "remark"]
+
+
+class ResultTable(TypedDict):
+    """The beginning of a table, with its cells as people read them."""
+
+    heads: list[str]
+    labels: int  # how many of the columns are its index
+    numeric: list[bool]
+    rows: list[list[str]]
+    csv: NotRequired[str]  # the file, if `rows` are all; a longer table is asked for with `TableAddress`
+    was: NotRequired[list[tuple[int, int, str]]]  # row, column and earlier text of each changed cell
+    new_rows: NotRequired[list[int]]
+
+
+class TableAddress(TypedDict):
+    """Names a table in the result of a node, or of a proposed answer."""
+
+    run: str
+    node: str
+    proposal: str
+    digest: str  # of the result that the reader sees
+    part: int
+
+
+class ResultPart(TypedDict):
+    """A text, a number, a table or a picture. A result is a list of them. A "remark" is the lab's own sentence."""
+
+    kind: PartKind
+    name: str  # its key in a dict; empty if it is the whole result
+    text: str  # of a table, its size
+    table: NotRequired[ResultTable]
+    address: NotRequired[TableAddress]
+    picture: NotRequired[str]  # a `data:` URL
+    chart: NotRequired[Any]
+    change: NotRequired[str]  # in a comparison, such as "6 of 16 values have changed"
+    earlier: NotRequired[str]  # in a comparison, the text or the picture that it has replaced
+
+
+class FindingLine(TypedDict):
+    """A finding in one line, which is cheap enough for a list of all tasks."""
+
+    node: str
+    title: str
+    agent: str  # empty for a plain node
+    state: FindingState
+    text: str  # the beginning of its words or result, what it waits for, its latest step or its error
+    mark: str  # what a reader must not miss, such as "not reviewed" or "stale"
+
+
+class FindingReview(TypedDict):
+    """A ballot on an answer."""
+
+    voter: str
+    verdict: str  # such as "sent answer 1 back"
+    reason: str
+    is_yes: bool
+
+
+class StaleWords(TypedDict):
+    """Says that the words were not written for the present result."""
+
+    headline: str  # "Written for earlier data."
+    change: str  # "The chart is new, and 12 of 16 values have changed."
+    earlier: list[ResultPart]  # empty if that result is gone
+    note: str  # asks for new words; empty if the node takes no note
+
+
+class FindingData(FindingLine):
+    """A whole finding."""
+
+    run: str
+    question: str
+    words: str  # Markdown
+    result: list[ResultPart]
+    code: str
+    byline: list[str]  # who made and checked it, in pieces of which every second is a name
+    is_checked: bool  # whether somebody has approved its code
+    remarks: list[str]  # what to know before trusting it, a sentence each
+    reviews: list[FindingReview]  # also those of the answers that were sent back, the oldest first
+    sent_back: int
+    tries: int
+    steps: int
+    cost: str
+    version: int  # in which its answer was applied; 0 if there is none
+    proposal: str  # the id of its answer; empty if there is none
+    began: float | None  # of the attempt at work, in unix seconds
+    stale_words: StaleWords | None
+    error: str
+    repair: str  # the note that asks for a repair; empty if no agent could make one
+    takes_notes: bool
+    is_hidden: bool  # by preview=False

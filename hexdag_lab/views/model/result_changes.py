@@ -1,0 +1,134 @@
+"""What has changed between two results, as far as screens show them."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from typing import NamedTuple, TypeVar
+
+from hexdag_lab.core.base.wording import counted
+
+from .finding_data import ResultPart, ResultTable
+
+Key = TypeVar("Key")
+
+
+class ResultChanges(NamedTuple):
+    parts: list[ResultPart]  #: those of the later result, with their changes marked
+    summary: str  #: "The chart is new, and 12 of 16 values have changed."
+
+
+def compare_results(later: Sequence[ResultPart], earlier: Sequence[ResultPart]) -> ResultChanges:
+    """Pair the parts by kind and name, and the cells of tables by their index and their column."""
+    unpaired = dict(zip(_numbered((part["kind"], part["name"]) for part in earlier), earlier, strict=True))
+    parts: list[ResultPart] = []
+    counts: Counter[str] = Counter()
+    for key, part in zip(_numbered((part["kind"], part["name"]) for part in later), later, strict=True):
+        parts.append(_marked(part, unpaired.pop(key, None), counts))
+    for part in unpaired.values():
+        if part["kind"] != "remark":
+            counts["gone parts"] += 1
+            parts.append({"kind": "remark", "name": part["name"], "text": f"The earlier {_noun(part)} is gone."})
+    return ResultChanges(parts, _summary(counts))
+
+
+def _numbered(keys: Iterable[Key]) -> list[tuple[Key, int]]:
+    """Tell equal keys apart by their count."""
+    seen: Counter[Key] = Counter()
+    numbered = []
+    for key in keys:
+        seen[key] += 1
+        numbered.append((key, seen[key]))
+    return numbered
+
+
+def _noun(part: ResultPart) -> str:
+    return {"markdown": "text", "picture": "chart"}.get(part["kind"], part["kind"])
+
+
+def _marked(part: ResultPart, earlier: ResultPart | None, counts: Counter[str]) -> ResultPart:
+    """Return a part with its change, and add that to `counts`."""
+    if part["kind"] == "remark":
+        return part
+    counts[f"all {_noun(part)}s"] += 1
+    if earlier is None:
+        counts["new parts"] += 1
+        return {**part, "change": "is new"}
+    if "table" in part:
+        table, table_counts = _marked_table(part["table"], earlier["table"])
+        table_counts["resized"] = part["text"] != earlier["text"] and not table_counts.keys() & _SHAPE_CHANGES
+        table_counts["cut"] = "csv" not in part["table"] or "csv" not in earlier["table"]
+        counts.update(table_counts)
+        return {**part, "table": table, "change": _joined(_table_clauses(table_counts))}
+    counts["values"] += part["kind"] == "number"
+    if all(part.get(field) == earlier.get(field) for field in ("text", "picture", "chart")):
+        return part
+    counts["changed values" if part["kind"] == "number" else f"{_noun(part)}s"] += 1
+    return {**part, "change": "has changed", "earlier": earlier.get("picture", earlier["text"])}
+
+
+_SHAPE_CHANGES = {"new rows", "gone rows", "new columns", "gone columns"}
+
+
+def _marked_table(table: ResultTable, earlier: ResultTable) -> tuple[ResultTable, Counter[str]]:
+    width = _key_width(table, earlier)
+    earlier_rows = dict(zip(_row_keys(earlier, width), earlier["rows"], strict=True))
+    places = {key: place for place, key in enumerate(_numbered(earlier["heads"]))}
+    columns = [(place, places.pop(key, None)) for place, key in enumerate(_numbered(table["heads"]))]
+    shared = [(place, old_place) for place, old_place in columns if old_place is not None]
+    was, new_rows, values = [], [], 0
+    for number, (key, row) in enumerate(zip(_row_keys(table, width), table["rows"], strict=True)):
+        old_row = earlier_rows.pop(key, None)
+        if old_row is None:
+            new_rows.append(number)
+            continue
+        cells = [(place, old_row[old_place]) for place, old_place in shared if place >= width]
+        values += len(cells)
+        was += [(number, place, text) for place, text in cells if text != row[place]]
+    counts = Counter({"values": values, "changed values": len(was), "new rows": len(new_rows)})
+    counts.update({"gone rows": len(earlier_rows), "new columns": len(columns) - len(shared)})
+    counts["gone columns"] = len(places)
+    return {**table, "was": was, "new_rows": new_rows}, +counts
+
+
+def _key_width(table: ResultTable, earlier: ResultTable) -> int:
+    """Return how many columns name a row: the index, or else a first column of distinct texts. 0 pairs by place."""
+    if table["labels"] or earlier["labels"]:
+        return table["labels"] if table["labels"] == earlier["labels"] else 0
+    if len(table["heads"]) < 2 or table["heads"][:1] != earlier["heads"][:1] or table["numeric"][0]:
+        return 0
+    return int(all(len({row[0] for row in each["rows"]}) == len(each["rows"]) for each in (table, earlier)))
+
+
+def _row_keys(table: ResultTable, width: int) -> list[tuple[tuple[str, ...], int]]:
+    return _numbered(tuple(row[:width]) for row in table["rows"])
+
+
+def _table_clauses(counts: Counter[str]) -> list[str]:
+    clauses = []
+    if changed := counts["changed values"]:
+        values = f"{counts['values']:,} shown" if counts["cut"] else f"{counts['values']:,}"
+        verb = "has" if changed == 1 else "have"
+        clauses.append("the value has changed" if values == "1" else f"{changed:,} of {values} values {verb} changed")
+    for noun in ("row", "column", "part"):
+        for how in ("new", "gone"):
+            if count := counts[f"{how} {noun}s"]:
+                among = " among those shown" if counts["cut"] and noun != "part" else ""
+                clauses.append(f"{counted(count, noun)} {'is' if count == 1 else 'are'} {how}{among}")
+    if counts["resized"]:
+        clauses.append("the table has another size")
+    return clauses
+
+
+def _summary(counts: Counter[str]) -> str:
+    clauses = []
+    for noun in ("chart", "text"):
+        if count := counts[f"{noun}s"]:
+            subject = f"the {noun}" if counts[f"all {noun}s"] == 1 else counted(count, noun)
+            clauses.append(f"{subject} {'is' if count == 1 else 'are'} new")
+    text = _joined([*clauses, *_table_clauses(counts)]) or "what is shown of the result has not changed"
+    return f"{text[0].upper()}{text[1:]}."
+
+
+def _joined(clauses: list[str]) -> str:
+    return ", and ".join(filter(None, (", ".join(clauses[:-1]), *clauses[-1:])))

@@ -1,0 +1,110 @@
+"""A finding as HTML without a script, and as plain text: for saved notebooks, terminals and reports.
+
+The markup is ours, and every text is escaped. An untrusted notebook drops style sheets, so styles are inline."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from html import escape
+
+from hexdag_lab.core.base.wording import counted
+from hexdag_lab.serialization.preview_html import html_of
+from hexdag_lab.views.model.finding_data import FindingData, ResultPart, ResultTable
+
+_DIM = 'style="opacity:0.75;font-size:12px"'
+_BANNER = 'style="border-left:3px solid #d99a00;padding:2px 10px;margin:6px 0"'
+_CODE = 'style="white-space:pre-wrap;overflow-wrap:anywhere"'
+
+
+def finding_html(finding: FindingData) -> str:
+    """Return words, result, provenance and folded code. The caller adds a title or the question."""
+    blocks = [words_html(finding["words"])]
+    if stale := finding["stale_words"]:
+        blocks = [f"<div {_BANNER}><p><b>{escape(stale['headline'])}</b> {escape(stale['change'])}</p>{blocks[0]}</div>"]
+    if status := _status(finding):
+        blocks.append(f'<p dir="auto">{escape(status)}</p>')
+    blocks.append(result_html(finding["result"]))
+    blocks += [f"<p {_BANNER}>{escape(remark)}</p>" for remark in finding["remarks"]]
+    pieces = [escape(piece) for piece in finding["byline"]]
+    if byline := "".join(f"<b>{piece}</b>" if place % 2 else piece for place, piece in enumerate(pieces)):
+        blocks.append(f"<p {_DIM}>{byline}</p>")
+    if code := finding["code"]:
+        label = f"Code, {counted(len(code.splitlines()), 'line')}"
+        blocks.append(_fold(label, f"<pre {_CODE}>{escape(code)}</pre>"))
+    if reviews := finding["reviews"]:
+        entries = [f"<p><b>{escape(r['voter'])}</b> {r['verdict']}</p>{words_html(r['reason'])}" for r in reviews]
+        blocks.append(_fold(counted(len(reviews), "review"), "".join(entries)))
+    return f'<div class="hx-finding">{"".join(blocks)}</div>'
+
+
+def words_html(markdown: str) -> str:
+    return f'<div dir="auto">{html_of("markdown", markdown, None)}</div>' if markdown else ""
+
+
+def result_html(parts: Sequence[ResultPart]) -> str:
+    return "".join(map(_part_html, parts))
+
+
+def _fold(label: str, body: str) -> str:
+    return f"<details><summary>{label}</summary>{body}</details>"
+
+
+def _status(finding: FindingData) -> str:
+    if finding["state"] in ("done", "proposed"):
+        return ""
+    return f"Failed: {finding['error']}" if finding["error"] else f"No result yet: {finding['text']}"
+
+
+def _part_html(part: ResultPart) -> str:
+    name = f'<p><b dir="auto">{escape(part["name"])}</b></p>' if part["name"] else ""
+    text = escape(part["text"])
+    if "table" in part:
+        return f"{name}{_table_html(part['table'])}<p {_DIM}>{text}</p>"
+    if "picture" in part:
+        return f'{name}<p><img alt="{text}" style="max-width:100%" src="{escape(part["picture"])}"></p>'
+    if part["kind"] == "markdown":
+        return name + words_html(part["text"])
+    if part["kind"] == "text":
+        return f'{name}<pre dir="auto" {_CODE}>{text}</pre>'
+    return f"{name}<p>{text}</p>"
+
+
+def _table_html(table: ResultTable) -> str:
+    def row_html(cells: Sequence[str], heads: int) -> str:
+        html = ""
+        for place, (cell, is_number) in enumerate(zip(cells, table["numeric"], strict=False)):
+            tag = "th" if place < heads else "td"
+            look = 'style="text-align:right"' if is_number else 'dir="auto" style="text-align:left"'
+            html += f"<{tag} {look}>{escape(cell)}</{tag}>"
+        return f"<tr>{html}</tr>"
+
+    head = row_html(table["heads"], len(table["heads"])) if any(table["heads"]) else ""
+    body = "".join(row_html(row, table["labels"]) for row in table["rows"])
+    box = 'tabindex="0" style="overflow:auto;max-height:480px"'
+    return f'<div {box}><table style="margin:0"><thead>{head}</thead><tbody>{body}</tbody></table></div>'
+
+
+def finding_text(finding: FindingData) -> str:
+    """Return the same as plain text, with the code at its end."""
+    stale = finding["stale_words"]
+    blocks = [f"{stale['headline']} {stale['change']}".strip()] if stale else []
+    blocks += [finding["words"], _status(finding), result_text(finding["result"]), *finding["remarks"]]
+    return "\n\n".join(filter(None, [*blocks, "".join(finding["byline"]), finding["code"].rstrip()]))
+
+
+def result_text(parts: Sequence[ResultPart]) -> str:
+    blocks = []
+    for part in parts:
+        text = f"{_table_text(part['table'])}\n{part['text']}" if "table" in part else part["text"]
+        separator = "\n" if "\n" in text else " "
+        blocks.append(f"{part['name']}:{separator}{text}" if part["name"] else text)
+    return "\n\n".join(blocks)
+
+
+def _table_text(table: ResultTable) -> str:
+    rows = [table["heads"], *table["rows"]] if any(table["heads"]) else table["rows"]
+    columns = []
+    for cells, is_number in zip(zip(*rows, strict=False), table["numeric"], strict=False):
+        width = max(map(len, cells))
+        columns.append([cell.rjust(width) if is_number else cell.ljust(width) for cell in cells])
+    return "\n".join("  ".join(row).rstrip() for row in zip(*columns, strict=True))

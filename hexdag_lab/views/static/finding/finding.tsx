@@ -1,0 +1,174 @@
+// What one node has found: its words and its result first, then who made and checked it, with the rest in folds.
+
+import { Clock } from "lucide-preact";
+import type { ComponentChildren } from "preact";
+import { useState } from "preact/hooks";
+import { Sign } from "../graph/states.tsx";
+import type { FindingData, FindingLine, FindingReview } from "../messages.d.ts";
+import { Doubts, Said } from "../review/controls.tsx";
+import { counted } from "../review/numbers.ts";
+import { highlighted } from "../review/syntax.ts";
+import { Markdown } from "../text/markdown.tsx";
+import { Result } from "./result.tsx";
+
+/** Sends a note to the finding's node. It answers with the refusal, or with an empty text. */
+export type SendNote = (text: string) => Promise<string>;
+
+/** `tries` is the content of that fold, and `children` stand at the end of the line of provenance. */
+type Props = { of: FindingData; sendNote?: SendNote | undefined; tries?: ComponentChildren; children?: ComponentChildren };
+type Fold = [label: string, content: ComponentChildren];
+
+const SHAPES = {
+  waiting: "waiting",
+  working: "running",
+  proposed: "suspended",
+  done: "succeeded",
+  failed: "failed",
+  skipped: "skipped",
+} as const;
+
+export function Finding(props: Props) {
+  const { of, sendNote } = props;
+  return (
+    <div class="hx-finding">
+      <Status of={of} sendNote={sendNote} />
+      <Words of={of} sendNote={sendNote} />
+      <Result parts={of.result} name={of.node} />
+      <Doubts texts={of.remarks} />
+      <Provenance {...props} />
+    </div>
+  );
+}
+
+export const StateSign = ({ state }: Pick<FindingLine, "state">) => (
+  <span class={`finding-sign is-${state}`} role="img" aria-label={state}>
+    <Sign shape={SHAPES[state]} />
+  </span>
+);
+
+/** Why there is no result: what it waits for, its latest step, or its error. */
+export function Status({ of, sendNote }: Props) {
+  if (of.state === "done" || of.state === "proposed") return null;
+  return (
+    <div class={`finding-status is-${of.state}`}>
+      <StateSign state={of.state} />
+      <span>{of.error || of.text}</span>
+      <NoteButton label="Ask for a repair" note={of.repair} sendNote={sendNote} />
+    </div>
+  );
+}
+
+/** The words as Markdown. If they were written for another result, they stand in a banner that says so. */
+export function Words({ of, sendNote }: Props) {
+  const [isOpen, setOpen] = useState(false);
+  const stale = of.stale_words;
+  const words = of.words && (
+    <div class="finding-words">
+      <Markdown text={of.words} />
+    </div>
+  );
+  if (!stale) return <>{words}</>;
+  return (
+    <div class="finding-stale">
+      <div class="finding-row">
+        <span class="warn">
+          <Clock size={14} aria-hidden="true" /> <b>{stale.headline}</b> {stale.change}
+        </span>
+        <span class="finding-end">
+          {stale.earlier.length > 0 && <Toggle label="Earlier result" isOpen={isOpen} set={setOpen} />}
+          <NoteButton label="Ask for new words" note={stale.note} sendNote={sendNote} />
+        </span>
+      </div>
+      {words}
+      {isOpen && <Result parts={stale.earlier} name={`${of.node}-earlier`} />}
+    </div>
+  );
+}
+
+function NoteButton({ label, note, sendNote }: { label: string; note: string; sendNote: SendNote | undefined }) {
+  const [refusal, setRefusal] = useState<string>();
+  const [isBusy, setBusy] = useState(false);
+  if (!note || !sendNote) return null;
+  const send = async () => {
+    setBusy(true);
+    setRefusal(await sendNote(note).finally(() => setBusy(false)));
+  };
+  return (
+    <>
+      <button type="button" title={`Sends the note “${note}”`} disabled={isBusy} onClick={() => void send()}>
+        {label}
+      </button>
+      {refusal !== undefined && <Said text={refusal || "The note is sent."} failed={Boolean(refusal)} />}
+    </>
+  );
+}
+
+const Toggle = ({ label, isOpen, set }: { label: string; isOpen: boolean; set: (isOpen: boolean) => void }) => (
+  <button type="button" class="link finding-fold" aria-expanded={isOpen} onClick={() => set(!isOpen)}>
+    <Sign shape={isOpen ? "open" : "folded"} />
+    {label}
+  </button>
+);
+
+function reviewsLabel({ sent_back, reviews }: FindingData): string {
+  if (!sent_back) return counted(reviews.length, "review");
+  return `Sent back ${["once", "twice"][sent_back - 1] ?? `${sent_back} times`}`;
+}
+
+/** Who made and checked it, and the folds for its code, its tries and its reviews. */
+export function Provenance({ of, tries, children }: Props) {
+  const [open, setOpen] = useState<string>();
+  const folds = new Map<string, Fold>();
+  const lines = of.code.trimEnd().split("\n").length;
+  if (of.code) folds.set("code", [`Code, ${counted(lines, "line")}`, <Code text={of.code} />]);
+  if (tries && of.tries) folds.set("tries", [of.tries === 1 ? "1 try" : `${of.tries} tries`, tries]);
+  else if (tries && of.steps) folds.set("tries", [counted(of.steps, "step"), tries]);
+  if (of.reviews.length) folds.set("reviews", [reviewsLabel(of), <Reviews all={of.reviews} />]);
+  if (!of.byline.length && !folds.size && !children) return null;
+  const content = open && folds.get(open)?.[1];
+  return (
+    <>
+      <div class="finding-row finding-by">
+        {of.byline.length > 0 && (
+          <span>
+            {of.is_checked && <StateSign state="done" />}
+            {of.byline.map((piece, place) => (place % 2 ? <b>{piece}</b> : piece))}
+          </span>
+        )}
+        {[...folds].map(([key, [label]]) => (
+          <Toggle key={key} label={label} isOpen={key === open} set={(isOpen) => setOpen(isOpen ? key : undefined)} />
+        ))}
+        {children && <span class="finding-end">{children}</span>}
+      </div>
+      {content && <div class="finding-folded">{content}</div>}
+    </>
+  );
+}
+
+export const Reviews = ({ all }: { all: FindingReview[] }) => (
+  <ul class="finding-reviews" aria-label="Reviews">
+    {all.map(({ voter, verdict, reason, is_yes }) => (
+      <li class={is_yes ? "is-yes" : "is-no"}>
+        <StateSign state={is_yes ? "done" : "failed"} />
+        <b>{voter}</b> <span class={is_yes ? "ok" : "bad"}>{verdict}</span>
+        {reason && <Markdown text={reason} />}
+      </li>
+    ))}
+  </ul>
+);
+
+/** Python, whole and in colour. */
+export function Code({ text }: { text: string }) {
+  const code = text.trimEnd();
+  const tokens = highlighted(code);
+  const lines = code.split("\n").map((line, row) => {
+    let end = 0;
+    const pieces = (tokens[row] ?? []).flatMap(({ span: [from, to], kind }) => {
+      const before = line.slice(end, from);
+      end = to;
+      return [before, <span class={`py-${kind}`}>{line.slice(from, to)}</span>];
+    });
+    return [pieces, line.slice(end), "\n"];
+  });
+  return <pre class="finding-code">{lines}</pre>;
+}

@@ -1,0 +1,133 @@
+// A result at full height: texts, numbers, tables and pictures, side by side where there is room.
+
+import { useState } from "preact/hooks";
+import type { ResultPart, ResultTable } from "../messages.d.ts";
+import { Chart } from "../node/charts.tsx";
+import type { ChartData } from "../node/data.d.ts";
+import { Link, Said } from "../review/controls.tsx";
+import { Markdown } from "../text/markdown.tsx";
+import { download } from "../workbench/download.ts";
+
+/** `name` is for saved files. In a comparison, `sides` names this result and the earlier one, as in "answer 2". */
+type Props = { parts: ResultPart[]; name?: string; sides?: [later: string, earlier: string] | undefined };
+type PartProps = Omit<Props, "parts"> & { part: ResultPart };
+
+export function Result({ parts, ...rest }: Props) {
+  if (!parts.length) return null;
+  return (
+    <div class="hx-result">
+      {parts.map((part, place) => (
+        <Part key={place} part={part} {...rest} />
+      ))}
+    </div>
+  );
+}
+
+function Part(props: PartProps) {
+  const { part, sides } = props;
+  const since = sides && part.change === "has changed" ? ` since ${sides[1]}` : "";
+  return (
+    <div class={`result-part is-${part.kind}`}>
+      {(part.name || part.change) && (
+        <p class="part-name">
+          {part.name && <b dir="auto">{part.name}</b>} {part.change && <span>{part.change + since}</span>}
+        </p>
+      )}
+      <Body {...props} />
+    </div>
+  );
+}
+
+function Body({ part, name = "result", sides = ["now", "earlier"] }: PartProps) {
+  const file = [name, part.name].filter(Boolean).join("-");
+  if (part.table) return <Sheet part={part} table={part.table} file={file} />;
+  if (part.picture) return <Pictures part={part} picture={part.picture} file={file} sides={sides} />;
+  if (part.kind === "chart") return <Chart text={part.text} chart={part.chart as ChartData} />;
+  if (part.kind === "remark") return <p class="dim">{part.text}</p>;
+  if (part.kind === "number") {
+    return (
+      <p class="part-number">
+        {part.text} {part.earlier && <small>was {part.earlier}</small>}
+      </p>
+    );
+  }
+  const show = (text: string) => (part.kind === "markdown" ? <Markdown text={text} /> : <pre dir="auto">{text}</pre>);
+  return (
+    <>
+      {show(part.text)}
+      {part.earlier && (
+        <details>
+          <summary class="dim">Text of {sides[1]}</summary>
+          {show(part.earlier)}
+        </details>
+      )}
+    </>
+  );
+}
+
+type PictureProps = { part: ResultPart; picture: string; file: string; sides: [string, string] };
+
+function Pictures({ part, picture, file, sides }: PictureProps) {
+  const save = () => {
+    const bytes = Uint8Array.from(atob(picture.slice(picture.indexOf(",") + 1)), (char) => char.charCodeAt(0));
+    download(new Blob([bytes], { type: "image/png" }), `${file}.png`);
+  };
+  return (
+    <div class="part-pictures">
+      <figure>
+        <img alt={part.name || part.text} src={picture} />
+        <figcaption class="part-foot">
+          {part.earlier && <b>{sides[0]}</b>} <Link act={save}>Save picture</Link>
+        </figcaption>
+      </figure>
+      {part.earlier && (
+        <figure class="is-earlier">
+          <img alt={`${part.name || part.text}, ${sides[1]}`} src={part.earlier} />
+          <figcaption class="part-foot">{sides[1]}</figcaption>
+        </figure>
+      )}
+    </div>
+  );
+}
+
+function Sheet({ part, table, file }: { part: ResultPart; table: ResultTable; file: string }) {
+  const [said] = useState("");
+  const { heads, labels, numeric, rows, csv } = table;
+  const earlier = new Map(table.was?.map(([row, column, text]) => [`${row} ${column}`, text]));
+  const look = (column: number) => (numeric[column] ? { class: "number" } : { dir: "auto" as const });
+  const cell = (text: string, row: number, column: number) => {
+    const was = earlier.get(`${row} ${column}`);
+    const Tag = column < labels ? "th" : "td";
+    return (
+      <Tag scope={column < labels ? "row" : undefined} data-changed={was !== undefined || undefined} {...look(column)}>
+        {text}
+        {was !== undefined && <small>was {was || "empty"}</small>}
+      </Tag>
+    );
+  };
+  const save = () => download(new Blob([csv ?? ""], { type: "text/csv" }), `${file}.csv`);
+  return (
+    <>
+      <div class="part-table" tabIndex={0} role="group" aria-label={`${part.name || "Table"}, ${part.text}`}>
+        <table>
+          {heads.some(Boolean) && (
+            <thead>
+              <tr>{heads.map((head, column) => (head ? <th {...look(column)}>{head}</th> : <td />))}</tr>
+            </thead>
+          )}
+          <tbody>
+            {rows.map((cells, row) => (
+              <tr data-changed={table.new_rows?.includes(row) || undefined}>
+                {cells.map((text, column) => cell(text, row, column))}
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      </div>
+      <p class="part-foot">
+        <span>{part.text}</span> {csv && <Link act={save}>Save as CSV</Link>}
+      </p>
+      <Said text={said} />
+    </>
+  );
+}
