@@ -26,7 +26,7 @@ from hexdag_lab.runtime.publish import run_view
 from hexdag_lab.runtime.publish.run_view import RunView
 from hexdag_lab.runtime.publish.step_list import RecordedStep
 
-from .finding_data import FindingData, FindingLine, FindingReview, FindingState, ResultPart, StaleWords
+from .finding_data import FindingLine, FindingPhase, FindingReview, NodeFinding, ResultPart, StaleWords
 from .result_changes import compare_results
 from .result_parts import parts_of_preview
 
@@ -34,7 +34,7 @@ MAX_LINE, MAX_ERROR = 200, 2000  #: characters
 REPAIR = "Repair the code, so that it works on the present data"
 HIDDEN = "Not shown, because of preview=False."
 
-_STATES: dict[NodeState, FindingState] = {
+_STATES: dict[NodeState, FindingPhase] = {
     NodeState.RUNNING: "working",
     NodeState.SUCCEEDED: "done",
     NodeState.FAILED: "failed",
@@ -66,7 +66,7 @@ def finding_line(view: RunView, node: str) -> FindingLine:
     return line
 
 
-def finding_of(view: RunView, node: str) -> FindingData:
+def finding_of(view: RunView, node: str) -> NodeFinding:
     """Return the finding of any node. While its answer is voted on, that is the proposed one."""
     state = view.state
     if (proposal := _open_answer(state, node)) is not None:
@@ -101,7 +101,7 @@ def finding_of(view: RunView, node: str) -> FindingData:
     return finding
 
 
-def proposed_finding(view: RunView, proposal: str) -> FindingData:
+def proposed_finding(view: RunView, proposal: str) -> NodeFinding:
     """Return the finding that an answer proposes. Its result marks what has changed since the answer before."""
     state = view.state
     record = state.proposals[proposal]
@@ -122,13 +122,13 @@ def proposed_finding(view: RunView, proposal: str) -> FindingData:
     return finding
 
 
-def _empty_line(spec: NodeSpec, state: FindingState) -> FindingLine:
+def _empty_line(spec: NodeSpec, state: FindingPhase) -> FindingLine:
     task = task_of(spec)
     title = spec.name if task is None else safe_line(masked_words(task.shown_title))
     return {"node": spec.name, "title": title, "agent": spec.agent or "", "state": state, "text": "", "mark": ""}
 
 
-def _bare_finding(view: RunView, spec: NodeSpec, line: FindingLine) -> FindingData:
+def _bare_finding(view: RunView, spec: NodeSpec, line: FindingLine) -> NodeFinding:
     state = view.state
     rec = state.nodes.get(spec.name, NodeRecord())
     steps = _steps(view, spec.name)
@@ -239,7 +239,7 @@ def _tried_result(view: RunView, proposal: Proposal) -> list[ResultPart]:
     return [] if answer is None else parts_of_preview(answer.preview)
 
 
-def _stale_words(view: RunView, finding: FindingData, cause: str, approved: Proposal | None) -> StaleWords:
+def _stale_words(view: RunView, finding: NodeFinding, cause: str, approved: Proposal | None) -> StaleWords:
     earlier = [] if approved is None or finding["is_hidden"] else _tried_result(view, approved)
     return {
         "headline": f"Written for {cause}.",
@@ -252,7 +252,7 @@ def _stale_words(view: RunView, finding: FindingData, cause: str, approved: Prop
 # -- who has checked it
 
 
-def _add_reviews(finding: FindingData, view: RunView, latest: Proposal) -> None:
+def _add_reviews(finding: NodeFinding, view: RunView, latest: Proposal) -> None:
     """Add the ballots on an answer, and on those that were sent back before it."""
     state = view.state
     proposal: Proposal | None = latest
@@ -275,7 +275,7 @@ def _add_reviews(finding: FindingData, view: RunView, latest: Proposal) -> None:
         proposal = answer_reviews.earlier_answer(state, proposal)
 
 
-def _byline(view: RunView, finding: FindingData, approved: Proposal | None, stale: str) -> list[str]:
+def _byline(view: RunView, finding: NodeFinding, approved: Proposal | None, stale: str) -> list[str]:
     rec = view.state.nodes[finding["node"]]
     if rec.set_by:
         return ["Set by ", rec.set_by, ", and not computed"]

@@ -4,7 +4,7 @@ from typing import Any, Literal, NotRequired
 
 from typing_extensions import TypedDict
 
-FindingState = Literal["waiting", "working", "proposed", "done", "failed", "skipped"]
+FindingPhase = Literal["waiting", "working", "proposed", "done", "failed", "skipped"]
 PartKind = Literal["markdown", "text", "number", "table", "picture", "chart", "remark"]
 
 
@@ -50,7 +50,7 @@ class FindingLine(TypedDict):
     node: str
     title: str
     agent: str  # empty for a plain node
-    state: FindingState
+    state: FindingPhase
     text: str  # the beginning of its words or result, what it waits for, its latest step or its error
     mark: str  # what a reader must not miss, such as "not reviewed" or "stale"
 
@@ -73,7 +73,7 @@ class StaleWords(TypedDict):
     note: str  # asks for new words; empty if the node takes no note
 
 
-class FindingData(FindingLine):
+class NodeFinding(FindingLine):
     """A whole finding."""
 
     run: str

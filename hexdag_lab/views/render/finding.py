@@ -9,18 +9,20 @@ from html import escape
 
 from hexdag_lab.core.base.wording import counted
 from hexdag_lab.serialization.preview_html import html_of
-from hexdag_lab.views.model.finding_data import FindingData, ResultPart, ResultTable
+from hexdag_lab.views.model.finding_data import NodeFinding, ResultPart, ResultTable
 
 _DIM = 'style="opacity:0.75;font-size:12px"'
 _BANNER = 'style="border-left:3px solid #d99a00;padding:2px 10px;margin:6px 0"'
 _CODE = 'style="white-space:pre-wrap;overflow-wrap:anywhere"'
 
 
-def finding_html(finding: FindingData) -> str:
+def finding_html(finding: NodeFinding) -> str:
     """Return words, result, provenance and folded code. The caller adds a title or the question."""
     blocks = [words_html(finding["words"])]
     if stale := finding["stale_words"]:
-        blocks = [f"<div {_BANNER}><p><b>{escape(stale['headline'])}</b> {escape(stale['change'])}</p>{blocks[0]}</div>"]
+        blocks = [
+            f"<div {_BANNER}><p><b>{escape(stale['headline'])}</b> {escape(stale['change'])}</p>{blocks[0]}</div>"
+        ]
     if status := _status(finding):
         blocks.append(f'<p dir="auto">{escape(status)}</p>')
     blocks.append(result_html(finding["result"]))
@@ -49,7 +51,7 @@ def _fold(label: str, body: str) -> str:
     return f"<details><summary>{label}</summary>{body}</details>"
 
 
-def _status(finding: FindingData) -> str:
+def _status(finding: NodeFinding) -> str:
     if finding["state"] in ("done", "proposed"):
         return ""
     return f"Failed: {finding['error']}" if finding["error"] else f"No result yet: {finding['text']}"
@@ -84,7 +86,7 @@ def _table_html(table: ResultTable) -> str:
     return f'<div {box}><table style="margin:0"><thead>{head}</thead><tbody>{body}</tbody></table></div>'
 
 
-def finding_text(finding: FindingData) -> str:
+def finding_text(finding: NodeFinding) -> str:
     """Return the same as plain text, with the code at its end."""
     stale = finding["stale_words"]
     blocks = [f"{stale['headline']} {stale['change']}".strip()] if stale else []

@@ -4,10 +4,9 @@ import { Clock } from "lucide-preact";
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { Sign } from "../graph/states.tsx";
-import type { FindingData, FindingLine, FindingReview } from "../messages.d.ts";
+import type { NodeFinding, FindingLine, FindingReview } from "../messages.d.ts";
 import { Doubts, Said } from "../review/controls.tsx";
 import { counted } from "../review/numbers.ts";
-import { highlighted } from "../review/syntax.ts";
 import { Markdown } from "../text/markdown.tsx";
 import { Result } from "./result.tsx";
 
@@ -15,7 +14,12 @@ import { Result } from "./result.tsx";
 export type SendNote = (text: string) => Promise<string>;
 
 /** `tries` is the content of that fold, and `children` stand at the end of the line of provenance. */
-type Props = { of: FindingData; sendNote?: SendNote | undefined; tries?: ComponentChildren; children?: ComponentChildren };
+type Props = {
+  of: NodeFinding;
+  sendNote?: SendNote | undefined;
+  tries?: ComponentChildren;
+  children?: ComponentChildren;
+};
 type Fold = [label: string, content: ComponentChildren];
 
 const SHAPES = {
@@ -110,7 +114,7 @@ const Toggle = ({ label, isOpen, set }: { label: string; isOpen: boolean; set: (
   </button>
 );
 
-function reviewsLabel({ sent_back, reviews }: FindingData): string {
+function reviewsLabel({ sent_back, reviews }: NodeFinding): string {
   if (!sent_back) return counted(reviews.length, "review");
   return `Sent back ${["once", "twice"][sent_back - 1] ?? `${sent_back} times`}`;
 }
@@ -120,7 +124,7 @@ export function Provenance({ of, tries, children }: Props) {
   const [open, setOpen] = useState<string>();
   const folds = new Map<string, Fold>();
   const lines = of.code.trimEnd().split("\n").length;
-  if (of.code) folds.set("code", [`Code, ${counted(lines, "line")}`, <Code text={of.code} />]);
+  if (of.code) folds.set("code", [`Code, ${counted(lines, "line")}`, <pre class="finding-code">{of.code}</pre>]);
   if (tries && of.tries) folds.set("tries", [of.tries === 1 ? "1 try" : `${of.tries} tries`, tries]);
   else if (tries && of.steps) folds.set("tries", [counted(of.steps, "step"), tries]);
   if (of.reviews.length) folds.set("reviews", [reviewsLabel(of), <Reviews all={of.reviews} />]);
@@ -156,19 +160,3 @@ export const Reviews = ({ all }: { all: FindingReview[] }) => (
     ))}
   </ul>
 );
-
-/** Python, whole and in colour. */
-export function Code({ text }: { text: string }) {
-  const code = text.trimEnd();
-  const tokens = highlighted(code);
-  const lines = code.split("\n").map((line, row) => {
-    let end = 0;
-    const pieces = (tokens[row] ?? []).flatMap(({ span: [from, to], kind }) => {
-      const before = line.slice(end, from);
-      end = to;
-      return [before, <span class={`py-${kind}`}>{line.slice(from, to)}</span>];
-    });
-    return [pieces, line.slice(end), "\n"];
-  });
-  return <pre class="finding-code">{lines}</pre>;
-}

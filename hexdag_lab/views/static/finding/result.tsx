@@ -9,7 +9,11 @@ import { Markdown } from "../text/markdown.tsx";
 import { download } from "../workbench/download.ts";
 
 /** `name` is for saved files. In a comparison, `sides` names this result and the earlier one, as in "answer 2". */
-type Props = { parts: ResultPart[]; name?: string; sides?: [later: string, earlier: string] | undefined };
+type Props = {
+  parts: ResultPart[];
+  name?: string;
+  sides?: [later: string, earlier: string] | undefined;
+};
 type PartProps = Omit<Props, "parts"> & { part: ResultPart };
 
 export function Result({ parts, ...rest }: Props) {
@@ -65,7 +69,12 @@ function Body({ part, name = "result", sides = ["now", "earlier"] }: PartProps) 
   );
 }
 
-type PictureProps = { part: ResultPart; picture: string; file: string; sides: [string, string] };
+type PictureProps = {
+  part: ResultPart;
+  picture: string;
+  file: string;
+  sides: [string, string];
+};
 
 function Pictures({ part, picture, file, sides }: PictureProps) {
   const save = () => {
