@@ -14,6 +14,7 @@ from .call_data import CallPages, CallsUnderWay, CallTextData
 from .conversation_data import ComparedCaseData, ConversationAsked, ConversationData, LanesData, TurnData
 from .discussion_data import DiscussionData
 from .file_data import FileHistoryData, FilePageData, FileWavesData, RestoredData
+from .finding_data import NodeFinding
 from .health_data import HealthPage
 from .item_data import ItemQuery, ItemsCsv, ItemTablePage, OpenedItem, TrialData
 from .page_data import AgentsPage, DraftsPage, MemberData, NoRunYet, RunsPage, StepChoices, WorkersPage
@@ -582,6 +583,7 @@ class ShownParts(TypedDict, total=False):
     decisions: list[dict[str, Any]]
     node: dict[str, Any] | None
     more: dict[str, Any]
+    finding: NodeFinding | None  # of the one node that a screen is about
     discussion: DiscussionData | None
     final_results: list[dict[str, Any]]
     item_table: ItemTablePage | None

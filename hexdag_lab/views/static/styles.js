@@ -14,7 +14,6 @@ import DOCK from "./run/dock.css";
 import RUN from "./run/run.css";
 import BOARD from "./study/board.css";
 import CELL from "./study/cell.css";
-import MARKDOWN from "./text/markdown.css";
 import WAVES from "./waves/cell_waves.css";
 import WORKBENCH from "./workbench/workbench.css";
 
@@ -27,7 +26,6 @@ export const STYLES = [
   CELL,
   WAVES,
   FILE,
-  MARKDOWN,
   DISCUSSION,
   CONVERSATION,
   LANES,
