@@ -112,7 +112,7 @@ def proposed_finding(view: RunView, proposal: str) -> NodeFinding:
     finding = _bare_finding(view, record.changeset.new_specs[answer.node], line)
     finding.update({"words": answer.words, "code": answer.code, "proposal": proposal, "is_hidden": answer.is_hidden})
     if (alert := answer_words.answer_alert(state, record)) is not None:
-        finding["remarks"] = [alert.headline, *alert.details]
+        finding["remarks"] = [alert["headline"], *alert["details"]]
     finding["result"] = [_remark(HIDDEN)] if answer.is_hidden else _tried_result(view, record)
     earlier = answer_reviews.earlier_answer(state, record)
     if earlier is not None and finding["result"] and (earlier_result := _tried_result(view, earlier)):

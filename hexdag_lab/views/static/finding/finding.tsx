@@ -4,7 +4,7 @@ import { Clock } from "lucide-preact";
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { Sign } from "../graph/states.tsx";
-import type { NodeFinding, FindingLine, FindingReview } from "../messages.d.ts";
+import type { NodeFinding, FindingReview } from "../messages.d.ts";
 import { Doubts, Said } from "../review/controls.tsx";
 import { counted } from "../review/numbers.ts";
 import { Markdown } from "../text/markdown.tsx";
@@ -44,7 +44,7 @@ export function Finding(props: Props) {
   );
 }
 
-export const StateSign = ({ state }: Pick<FindingLine, "state">) => (
+export const StateSign = ({ state }: Pick<NodeFinding, "state">) => (
   <span class={`finding-sign is-${state}`} role="img" aria-label={state}>
     <Sign shape={SHAPES[state]} />
   </span>
