@@ -187,7 +187,7 @@ class DeskDemo:
         if worker is None or call.terminal:
             why = "it kills only workers of its own" if worker is None else "the refund is already decided"
             with self.pager.step() as console:
-                say(console, f"The demo leaves this step out, because {why}.")
+                say(console, f"The demo leaves this part out, because {why}.")
             return
         walker = queue_of(self.run.state).cases[ticket].walker
         worker.kill()

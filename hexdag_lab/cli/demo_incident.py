@@ -155,7 +155,7 @@ class IncidentDemo:
         self._follow(lambda state: state.nodes[SLOW_NODE].state == "SUCCEEDED")
         with self.pager.step() as console:
             if worker is None:
-                say(console, "The demo leaves this step out, because it kills only workers of its own.")
+                say(console, "The demo leaves this part out, because it kills only workers of its own.")
                 return
             replayed = sum(call.replayed for call in self.run.nodes[SLOW_NODE].calls)
             say(console, f"The demo has killed the worker of {SLOW_NODE}, the process {worker.pid}.")

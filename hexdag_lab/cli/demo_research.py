@@ -185,7 +185,7 @@ class ResearchDemo:
     def _print_proposal(self, state: RunState, proposal: Proposal) -> None:
         with self.pager.step() as console:
             console.print(terminal.wave_lines(state))
-        with self.pager.step("The scout proposes a step, while the report waits") as console:
+        with self.pager.step("The scout proposes a node, while the report waits") as console:
             say(console, clean(f"{title_of(state, proposal)}, because {proposal.reason}", MAX_LINE_LENGTH))
             print_diff(console, state, proposal)
         with self.pager.step("Votes count by trust") as console:
@@ -196,7 +196,7 @@ class ResearchDemo:
 
     def _decide(self, proposal: Proposal) -> None:
         handle = self.run.proposal(proposal.id)
-        self.user.decide(handle, str(proposal.seen), "Add this step?")  # even a live scout adds only our own code
+        self.user.decide(handle, str(proposal.seen), "Add this node?")  # even a live scout adds only our own code
         with self.pager.step() as console:
             if handle.state is ProposalState.APPLIED:
                 say(console, f"The graph is at version {len(self.run.versions)}. Finished nodes keep their results.")

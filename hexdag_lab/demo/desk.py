@@ -172,8 +172,8 @@ def review_safety(context: Context) -> Ballot:
 
 def review_cost(context: Context) -> Ballot:
     if "triage" in _new_nodes(context):
-        return Ballot("reject", "a further step costs money for every ticket")
-    return Ballot("approve", "it adds no step that we could spare")
+        return Ballot("reject", "a further stage costs money for every ticket")
+    return Ballot("approve", "it adds no stage that we could spare")
 
 
 def _new_nodes(context: Context) -> set[str]:

@@ -62,12 +62,12 @@ def _propose_advice(event: AnyEvent, context: Context) -> Changeset | None:
 def _vote_for_quality(context: Context) -> Ballot:
     assert context.proposal is not None
     if context.proposal.changeset.removed:
-        return Ballot("reject", "the report would lose a step")
+        return Ballot("reject", "the report would lose a node")
     return Ballot("approve", "it can make the report more useful")
 
 
 def _vote_for_thrift(context: Context) -> Ballot:
     assert context.proposal is not None
     if context.proposal.changeset.added:
-        return Ballot("reject", "a further step costs money in every run")
-    return Ballot("approve", "it adds no step")
+        return Ballot("reject", "a further node costs money in every run")
+    return Ballot("approve", "it adds no node")

@@ -219,7 +219,8 @@ def test_results_that_change_during_a_check_get_one_of_their_own(team, tmp_path)
     team.add_agent(planner("Sorry"))
     run = team.start(goal=GOAL, done_when=logged(str(log)))
     until(lambda: lines(log))
-    assert (run.status, header(run.state, {})["goal_check"]["text"]) == ("RUNNING", "counting is checking v2")
+    assert run.status == "RUNNING"
+    assert header(run.state, {})["goal_check"]["text"] == "being checked in v2, by counting()"
     run.set_result("report", "A [1]").wait(PATIENCE)
     (tmp_path / "log.closed").unlink()
     run.wait(PATIENCE)

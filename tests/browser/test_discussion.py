@@ -53,7 +53,7 @@ def test_the_header_has_the_goal_and_its_check(pages: Pages) -> None:
         page = pages.open(f"{serving.address}?token=t&page=Run")
         check = page.locator(".run-check")
         expect(page.locator(".run-goal")).to_have_text("Write a report", timeout=90_000)
-        expect(check).to_have_text("Check is_long has not seen any results yet")
+        expect(check).to_have_text("The goal is not checked yet; is_long() checks it when the work is done")
         run.wait_for_inbox(30)[0].vote("dana", "approve")
         expect(check.locator(".bad")).to_have_text("not met in v2: <b>one word</b> is too short", timeout=30_000)
         tab(page, "Discussion")

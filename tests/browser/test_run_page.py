@@ -112,8 +112,8 @@ def test_a_person_approves_adds_a_step_withdraws_it_and_removes_a_node(pages, sc
         replica.vote("marie", "approve")
         assert replica.wait(30) == "APPLIED"
 
-        click(page, "Add a step")
-        form = page.get_by_role("form", name="Add a step")
+        click(page, "Add a node")
+        form = page.get_by_role("form", name="Add a node")
         form.get_by_label("service").fill("cache")
         form.get_by_label("minutes").fill("soon")
         click(form, "Propose")
@@ -180,9 +180,9 @@ def test_a_person_gives_an_agent_a_task_below_the_selected_node(pages, screen) -
         page = pages.open(address, **SCREENS[screen])
         node_of(page, "root_cause").click(timeout=90_000)
         page.get_by_role("region", name="Node root_cause").wait_for()
-        click(page, "Add a step")
-        form = page.get_by_role("form", name="Add a step")
-        form.get_by_label("Step").select_option("A task for writer")
+        click(page, "Add a node")
+        form = page.get_by_role("form", name="Add a node")
+        form.get_by_label("Node", exact=True).select_option("A task for writer")
         form.get_by_role("textbox", name="Task").fill("Tell the customers what happened.")
         form.get_by_label("Title").fill("Status update")
         click(form, "Propose")
@@ -239,8 +239,8 @@ def test_a_page_says_that_its_connection_is_lost_and_takes_no_vote(host, start, 
         server.line("process id", 120)
         address = f"http://127.0.0.1:{port}/app"
     page = pages.open(address, **LAPTOP)
-    page.get_by_role("button", name="Add a step").click(timeout=90_000)
-    page.get_by_role("form", name="Add a step").wait_for()  # the server has answered
+    page.get_by_role("button", name="Add a node").click(timeout=90_000)
+    page.get_by_role("form", name="Add a node").wait_for()  # the server has answered
     server.kill()
     expect(page.get_by_role("alert").filter(has_text="The connection to the server is lost")).to_be_in_viewport()
     click(page, "Approve")

@@ -97,7 +97,7 @@ def test_all_of_it_is_there_and_can_be_read_in_the_editors_theme(
         if message["t"] != "show":
             page.evaluate("(message) => tell(message)", message)
     node_of(page, "held", "running").wait_for()
-    for name in ("Review", "Reject", "Add a step", "More"):
+    for name in ("Review", "Reject", "Add a node", "More"):
         assert page.get_by_role("button", name=name, exact=True).is_visible(), name
     for place in (".title", ".quote", ".team-line b", "[data-node]"):
         seen = computed(page.locator(place).first, "color")

@@ -121,7 +121,7 @@ def test_the_count_at_the_end_shows_a_write_that_was_repeated(shell, outside):
 def test_with_threads_nothing_is_killed_and_a_second_demo_acts_again(shell, recwarn):
     for arguments in ((), ("--run-id", "show", "--owner", "dana", "--yes")):
         text = shell(*INLINE, *arguments)
-        assert "leaves this step out" in text
+        assert "leaves this part out" in text
         assert "approves for you" in text
         assert "10 writes, 0 repeated" in text
     assert "That was an earlier demo" in text
@@ -141,7 +141,7 @@ def test_with_threads_nothing_is_killed_and_a_second_demo_acts_again(shell, recw
 @pytest.mark.slow
 @pytest.mark.dask
 def test_no_worker_of_another_cluster_is_killed(shell, outside, dask):
-    assert "leaves this step out" in shell("demo", "desk", "--pool", dask)
+    assert "leaves this part out" in shell("demo", "desk", "--pool", dask)
     assert writes_of(outside.shop) == WRITES
     assert not any(has_died(entry.pid) for entry in outside.shop.entries())
 

@@ -47,7 +47,7 @@ def test_a_person_with_the_name_of_an_agent_still_decides(shell):
 def test_with_threads_nothing_is_killed_and_a_second_demo_tells_the_same_story(shell):
     for arguments in ((), ("--run-id", "show", "--owner", "dana", "--yes")):
         text = words(shell(*INLINE, *arguments))
-        assert "leaves this step out" in text
+        assert "leaves this part out" in text
         assert text.count("approves for you") == 1
         assert "The goal is met in v8" in text
     with reader(shell) as lab:

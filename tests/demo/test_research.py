@@ -17,7 +17,7 @@ from tests.demo.terminals import read_on, reader, words
 __all__ = ["shell"]  # the fixture
 UNNAMED = ("demo", "--pool", "inline", "--no-serve")  # with a model, that is the research demo too
 INLINE = (*UNNAMED, "research")
-QUESTION = "Add this step? [y/n]"
+QUESTION = "Add this node? [y/n]"
 pytestmark = pytest.mark.timeout(300)
 
 

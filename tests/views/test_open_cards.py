@@ -39,11 +39,11 @@ def test_a_card_counts_the_rerun_of_a_node_that_has_finished_during_the_vote(tea
         return decision(run.state, run.state.proposals[proposal.id], time.time(), "dana")
 
     before, effect = card(), proposal.effect
-    assert (before["summary"], before["lost"]) == ("1 step changed · no new code", None)
+    assert (before["summary"], before["lost"]) == ("1 node changed · no new code", None)
     open_gate(gate)
     run.feed.until(lambda state: state.nodes["root_cause"].state == "SUCCEEDED").result(30)
     after = card()
-    assert after["summary"] == "1 step changed · no new code · runs 1 step again"
+    assert after["summary"] == "1 node changed · no new code · runs 1 node again"
     assert after["lost"]["nodes"] == ["root_cause"]
     assert (proposal.effect, after["seen"]) == (effect, before["seen"])
 

@@ -70,7 +70,7 @@ CART = [
 def test_a_plan_from_the_catalog_is_steps_without_code_on_every_screen(run):
     proposal = run.propose(plan(run, ["cart"]), by="sre")
     assert lines_of(run, proposal) == CART
-    assert card(run, proposal)["summary"] == "2 steps · 1 changed · no new code · runs 1 step again"
+    assert card(run, proposal)["summary"] == "2 nodes · 1 changed · no new code · runs 1 node again"
     state, console = run.view.state, Console(file=io.StringIO(), width=200)
     terminal.print_card(console, state, state.proposals[proposal.id], "dana")
     for screen in (console.file.getvalue(), proposal._repr_mimebundle_()["text/html"]):
@@ -110,7 +110,7 @@ def test_new_code_is_shown_once_for_all_its_steps(run):
         "+def peak(alert, minutes=5):",
         '+    return "WRITTEN"',
     ]
-    assert shown["summary"] == "3 steps · 2 lines of new code"
+    assert shown["summary"] == "3 nodes · 2 lines of new code"
 
 
 def test_a_changed_step_has_its_old_and_new_values_and_only_the_options_that_change(run):
@@ -153,7 +153,7 @@ def test_a_task_is_a_step_with_its_agent_and_its_whole_text(team_lab, run):
         f"  task │ {second}",
     ]
     shown = card(run, proposal)
-    assert (shown["summary"], shown["is_drawn_whole"]) == ("1 step · no new code", False)
+    assert (shown["summary"], shown["is_drawn_whole"]) == ("1 node · no new code", False)
     assert escape(second) in proposal._repr_mimebundle_()["text/html"]
     proposal.vote("dana", "approve")
     run.wait(30)
@@ -183,7 +183,7 @@ def test_a_note_is_a_step_in_its_review_its_version_and_a_revert(team_lab):
     assert lines_of(run, note) == lines
     state = run.view.state
     shown = review_data(state, state.proposals[note.id], 0, "dana")
-    assert (shown["card"]["summary"], shown["card"]["is_drawn_whole"]) == ("a note · runs 1 step again", False)
+    assert (shown["card"]["summary"], shown["card"]["is_drawn_whole"]) == ("a note · runs 1 node again", False)
     assert "reader" in shown["picture"]["names"]
     note.vote("dana", "approve")
     run.wait(30)

@@ -25,6 +25,7 @@ from hexdag_lab.core.base.frozen import FrozenDict
 
 GOAL_TASK = "answer"  #: the name of the task that a goal becomes, if no agent plans
 NEW_WORDS = "Explain the present result"  #: the note that is offered if an answer's words are stale
+REPAIR = "Repair the code, so that it works on the present data"  #: the note that is offered if the code fails
 NO_FENCE = -1  #: marks an input that no result equals
 MAX_ANSWERS = 3  #: that agents may send back, before the owner decides
 

@@ -14,7 +14,7 @@ depends on everything else that runs (`core.proposals.proposal.Estimate`).
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from hashlib import sha256
 from heapq import heappop, heappush, heapreplace
 from math import exp, log, sqrt
@@ -83,12 +83,25 @@ def kind_of(spec: NodeSpec) -> str:
     return f"{spec.code.module}:{spec.code.name}"
 
 
+def _kind_of_work(spec: NodeSpec) -> str:
+    """All tasks have one function, but those of another agent, or with another answer's code, say nothing of a task."""
+    return f"{kind_of(spec)}:{spec.agent}:{'' if spec.answer is None else spec.name}"
+
+
 class Pace:
     """The durations of nodes, learned from those that finished in a run.
 
     `usual`: an earlier average over all kinds. With it, nodes of other kinds do not change an estimate."""
 
-    def __init__(self, dag: Dag, records: Iterable[tuple[str, NodeRecord]], usual: Usual | None = None) -> None:
+    def __init__(
+        self,
+        dag: Dag,
+        records: Iterable[tuple[str, NodeRecord]],
+        usual: Usual | None = None,
+        *,
+        kind_of: Callable[[NodeSpec], str] = kind_of,
+    ) -> None:
+        self.kind_of = kind_of
         logs: dict[str, list[float]] = {}
         tries: dict[str, list[int]] = {}
         for name, rec in records:
@@ -110,20 +123,15 @@ class Pace:
 
     def kind(self, spec: NodeSpec) -> KindSeconds:
         """The durations of a node's kind."""
-        return self._kinds.get(kind_of(spec)) or _kind([], self.usual)
-
-    @property
-    def measured(self) -> bool:
-        """Whether any node has finished."""
-        return bool(self._counts)
+        return self._kinds.get(self.kind_of(spec)) or _kind([], self.usual)
 
     def timed(self, spec: NodeSpec) -> bool:
         """Whether a node of this kind has finished."""
-        return kind_of(spec) in self._counts
+        return self.kind_of(spec) in self._counts
 
     def known(self, spec: NodeSpec) -> bool:
         """Whether enough nodes of this kind have finished for a reliable estimate."""
-        return self._counts.get(kind_of(spec), 0) >= KNOWN
+        return self._counts.get(self.kind_of(spec), 0) >= KNOWN
 
 
 def _usual(logs: Mapping[str, list[float]]) -> Usual:
@@ -197,7 +205,7 @@ class Draws:
 
     def _table(self, spec: NodeSpec) -> tuple[Sample, Sample]:
         """For a node's kind: a factor for each draw, which all its nodes share, and the seconds for each byte."""
-        label = kind_of(spec)
+        label = self._pace.kind_of(spec)
         found = self._tables.get(label)
         if found is None:
             kind = self._pace.kind(spec)
@@ -303,10 +311,14 @@ def _list_schedule(slots: int, waits: list[int], downs: list[list[int]], seconds
 def seconds_left(
     dag: Dag, records: Mapping[str, NodeRecord], slots: int, at: float, told: Mapping[str, float]
 ) -> float | None:
-    """Seconds until the remaining nodes are done if each takes the median time of its kind; None without measurements.
+    """Seconds until the remaining nodes are done if each takes the median time of its kind.
 
+    Returns None if one of them waits for somebody, or if no node of its kind has finished.
     `told`: the remaining seconds of nodes that report their progress."""
-    pace = Pace(dag, records.items())
-    if not pace.measured and any(rec.state not in SETTLED and name not in told for name, rec in records.items()):
-        return None
+    pace = Pace(dag, records.items(), kind_of=_kind_of_work)
+    for name, rec in records.items():
+        if rec.state in SETTLED or name in told:
+            continue
+        if rec.state is NodeState.SUSPENDED or not pace.timed(dag.nodes[name]):
+            return None
     return makespans(dag, records.get, (), max(1, slots), at, Medians(pace), told)[0]

@@ -6,6 +6,7 @@ from hexdag_lab.core.base.wording import counted, dollars, first_few, shortened
 from hexdag_lab.core.dag.catalog import operation_of
 from hexdag_lab.core.dag.code.display.worded_steps import WordedStep
 from hexdag_lab.core.dag.code.secrets import masked
+from hexdag_lab.core.dag.tasks import is_task
 from hexdag_lab.core.machine.explain.standing import present_plan
 from hexdag_lab.core.machine.explain.title import change_in_words
 from hexdag_lab.core.machine.model_calls.expected import expected_calls
@@ -22,7 +23,7 @@ MAX_VALUE_LENGTH = 70  #: characters of each, with its node's name and the old v
 
 
 def summary(state: RunState, proposal: Proposal) -> str:
-    """Return "8 steps · no new code · about $0.18"; empty for a proposal that has no steps."""
+    """Return "8 nodes · no new code · about $0.18"; empty for a proposal that changes no node."""
     if proposal.is_answer:
         return "an answer with code"
     diff = review(state, proposal).diff
@@ -31,10 +32,12 @@ def summary(state: RunState, proposal: Proposal) -> str:
     if proposal.changeset.noted and not proposal.changeset.nodes:
         return " · ".join(filter(None, ["a note", _repeated_work(state, proposal)]))
     signs: list[str] = [step.sign for step in diff.steps]
-    parts = [counted(signs.count("+"), "step")] if "+" in signs else []
+    added_specs = [proposal.changeset.new_specs[name] for name in proposal.changeset.added]
+    added_noun = "task" if added_specs and all(map(is_task, added_specs)) else "node"
+    parts = [counted(signs.count("+"), added_noun)] if "+" in signs else []
     for sign, verb in (("~", "changed"), ("-", "removed")):
         if count := signs.count(sign):
-            parts.append(f"{count if parts else counted(count, 'step')} {verb}")
+            parts.append(f"{count if parts else counted(count, 'node')} {verb}")
     parts += [_code(diff), _price(state, proposal), _repeated_work(state, proposal)]
     return " · ".join(filter(None, parts))
 
@@ -76,7 +79,7 @@ def _repeated_work(state: RunState, proposal: Proposal) -> str:
     if (effect := present_plan(state, proposal)) is None:
         return ""
     count = len(effect.rerun) + len(effect.restart)
-    return f"runs {counted(count, 'step')} again" if count else ""
+    return f"runs {counted(count, 'node')} again" if count else ""
 
 
 def is_drawn_whole(state: RunState, proposal: Proposal) -> bool:

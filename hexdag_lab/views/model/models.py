@@ -71,7 +71,7 @@ def wave(state: RunState) -> tuple[int, int]:
 
 
 def seconds_left(state: RunState, lines: Iterable[Line] = ()) -> float | None:
-    """The estimated time until the run ends; None without measurements.
+    """The estimated time until the run ends; None unless it rests on finished work of the same kind.
 
     A running node that reports its progress in `lines` counts by that."""
     if state.resting or state.queue is not None or all(rec.state in SETTLED for rec in state.nodes.values()):

@@ -192,7 +192,7 @@ class OperationData(TypedDict):
 
 
 class StepChoices(TypedDict):
-    """What the form *Add a step* offers. `takers` are the agents that take tasks, each with what it does."""
+    """What the form *Add a node* offers. `takers` are the agents that take tasks, each with what it does."""
 
     operations: list[OperationData]
     takers: dict[str, str]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from hexdag_lab.core.base.speedups import last_answer
 from hexdag_lab.core.base.wording import counted
@@ -17,6 +17,7 @@ from hexdag_lab.core.machine.queues.watches import worse_now
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.runs.budget import DAY
+from hexdag_lab.core.runs.question import Question
 
 from . import wording
 from .calls import money_today
@@ -54,11 +55,12 @@ def _flag_warnings(queue: QueueState) -> Iterator[str]:
         yield f"{counted(unread, 'flagged case')} ended without reading a received message. Open one to see which."
 
 
-def waiting_line(waiting: list[Proposal]) -> str:
+def waiting_line(waiting: Sequence[Proposal | Question]) -> str:
     """Return "2 refund calls wait for you"."""
     if len(waiting) > MAX_COUNTED:
         return f"Over {MAX_COUNTED} decisions wait for you"
-    kinds = {f"{wording.clean(request.call.name, 30)} call" if request.call else "proposal" for request in waiting}
+    calls = [request.call for request in waiting if isinstance(request, Proposal)]
+    kinds = {f"{wording.clean(call.name, 30)} call" if call else "proposal" for call in calls}
     kind = kinds.pop() if len(kinds) == 1 else "decision"
     return f"{counted(len(waiting), kind)} {'waits' if len(waiting) == 1 else 'wait'} for you"
 

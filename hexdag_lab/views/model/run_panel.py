@@ -5,14 +5,16 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
-from itertools import islice
+from itertools import chain, islice
 from typing import Any
 
 from hexdag_lab.core.base.field_types import full_repr
 from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.wording import counted, duration, first_few, listed, natural
+from hexdag_lab.core.dag.answer import REPAIR
 from hexdag_lab.core.evidence.digits import margin_of, rounded_pair
 from hexdag_lab.core.evidence.evidence import Evidence
+from hexdag_lab.core.machine.answers import standing_answer
 from hexdag_lab.core.machine.events import AnyEvent
 from hexdag_lab.core.machine.execution.holds import held_by
 from hexdag_lab.core.machine.explain.dry_runs import dry_run_note
@@ -21,11 +23,13 @@ from hexdag_lab.core.machine.explain.outdated import outdated
 from hexdag_lab.core.machine.explain.story import seen_by, sentence
 from hexdag_lab.core.machine.explain.turns import thinking_agents, troubles
 from hexdag_lab.core.machine.explain.vote_words import in_weights
+from hexdag_lab.core.machine.questions.questions import may_answer
 from hexdag_lab.core.machine.queues.table import is_stage
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.proposals.proposal import ProposalState
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.core.runs.budget import Budget
 from hexdag_lab.core.runs.metrics import NodeMetrics, directed_objective, objective_of, rankings
+from hexdag_lab.core.runs.question import Question
 from hexdag_lab.core.runs.run import SETTLED, NodeRecord, NodeState, RunStatus
 from hexdag_lab.core.votes.agent import Role
 from hexdag_lab.runtime.publish.node_output import Line
@@ -70,10 +74,13 @@ def header(state: RunState, found: NodeMetrics, viewer: str = "", left: float | 
     estimated remaining seconds."""
     count = Counter(rec.state for rec in _own_records(state))
     done = count_done(count)
+    due = _due(state, viewer)
+    attention = count.copy()
+    attention[NodeState.SUSPENDED] -= _count_suspended_for(state, due)
     chips = [
-        {"text": f"{count[each]} {word}", "search": f"state:{each.value.lower()}", "tone": each.value.lower()}
+        {"text": f"{attention[each]} {word}", "search": f"state:{each.value.lower()}", "tone": each.value.lower()}
         for each, word in ATTENTION.items()
-        if count[each]
+        if attention[each] > 0
     ]
     old = outdated(state)
     chips += [{"text": f"{len(old)} stale", "search": "state:stale", "tone": "stale"}] if old else []
@@ -85,7 +92,7 @@ def header(state: RunState, found: NodeMetrics, viewer: str = "", left: float | 
         best = {"metric": objective.metric, "text": wording.number(value)}
     return {
         "run": state.run, "status": state.status.value, "version": state.version,
-        "word": _word(state, viewer), "dry_run": dry_run_note(state),
+        "word": _word(state, due), "dry_run": dry_run_note(state),
         "done": done, "nodes": count.total(), "running": count[NodeState.RUNNING], "open": len(state.open),
         "goal": wording.clean(masked_words(state.discussion.goal), 1000), "thinking": thinking_agents(state),
         "goal_check": _goal_check(state),
@@ -96,6 +103,7 @@ def header(state: RunState, found: NodeMetrics, viewer: str = "", left: float | 
         "finished": state.finished, "paused": state.status is RunStatus.PAUSED, "stale": len(old),
         "failed": count[NodeState.FAILED] + count[NodeState.CANCELLED],
         "failures": failures(state) if count[NodeState.FAILED] else [],
+        "failed_answers": _failed_answers(state) if count[NodeState.FAILED] else [],
         "is_observer": role is Role.OBSERVER, "may_steer": role in (None, Role.ORCHESTRATOR),
         "versions": [{"number": v.number, "at": v.at} for v in state.versions],
     }  # fmt: skip
@@ -138,7 +146,7 @@ def _holds(state: RunState) -> list[dict[str, str]]:
     holders = listed(agents) if len(agents) <= 2 else f"{len(agents)} agents"
     node, *others = {hold.node for hold in holds}
     search = "state:waiting" if others else node and f"{node}+"
-    return [{"text": f"{counted(len(waiting), 'step')} held by {holders}", "search": search, "tone": "suspended"}]
+    return [{"text": f"{counted(len(waiting), 'node')} held by {holders}", "search": search, "tone": "suspended"}]
 
 
 def failures(state: RunState) -> list[dict[str, str]]:
@@ -148,17 +156,39 @@ def failures(state: RunState) -> list[dict[str, str]]:
     return [{"node": name, "error": str(why or ""), "trace": why.trace if why else ""} for name, why in found]
 
 
-def _word(state: RunState, viewer: str) -> str:
-    """The run's status in a few words for the header. What waits for the viewer comes first."""
+def _failed_answers(state: RunState) -> list[dict[str, str]]:
+    """The notes that ask for repairs. A retry of these nodes would only run the same code again."""
+    failed = sorted(name for name, rec in state.nodes.items() if rec.state is NodeState.FAILED)
+    return [{"node": name, "text": REPAIR} for name in failed if standing_answer(state, name) is not None]
+
+
+def _due(state: RunState, viewer: str) -> list[Proposal | Question]:
+    """The decisions that wait for the viewer; at most one more than `MAX_COUNTED`."""
+    if not viewer:
+        return []
     proposals = (state.proposals[id_] for id_ in state.open)
-    waiting = (proposal for proposal in proposals if viewer in awaited(state, proposal, viewer).names)
-    if viewer and (first := next(waiting, None)) is not None:
-        proposals_due = [first, *islice(waiting, MAX_COUNTED)]
-        if state.queue is not None:
-            return waiting_line(proposals_due)
-        if 1 < len(proposals_due) <= MAX_COUNTED:
-            return f"{len(proposals_due)} votes wait for you"
-        return "Waits for you"
+    votes = (proposal for proposal in proposals if viewer in awaited(state, proposal, viewer).names)
+    questions = state.open_questions() if state.queue is None else ()
+    answers = (question for question in questions if viewer in may_answer(state, question))
+    return list(islice(chain(votes, answers), MAX_COUNTED + 1))
+
+
+def _count_suspended_for(state: RunState, due: Sequence[Proposal | Question]) -> int:
+    """Count the nodes that wait for the viewer's decisions, so that the header does not count one wait twice."""
+    if len(due) > MAX_COUNTED:  # the other decisions were not looked at
+        return len(state.nodes)
+    steps = [step for request in due for step in state.steps.awaited.get(request.id, ())]
+    names = {request.node for request in due} | {state.steps.entries[step].node for step in steps}
+    records = [state.nodes[name] for name in names if name and name in state.nodes and not is_stage(state, name)]
+    return sum(rec.state is NodeState.SUSPENDED for rec in records)
+
+
+def _word(state: RunState, due: Sequence[Proposal | Question]) -> str:
+    """The run's status in a few words for the header. What waits for the viewer comes first."""
+    if due and (state.queue is not None or len(due) > MAX_COUNTED):
+        return waiting_line(due)
+    if due:
+        return "Waits for you" if len(due) == 1 else f"{len(due)} decisions wait for you"
     if state.lacks_plan and state.discussion.open:
         return "Planning"
     voted_on = any(state.proposals[id_].state is ProposalState.OPEN for id_ in state.open)

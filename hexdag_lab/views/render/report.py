@@ -143,7 +143,7 @@ class _Diffs:
         lines = tuple(diff["source"])
         steps = diff.get("steps", ())
         if (size := size_in_report(steps)) > self._room:
-            note = f"This change has {len(steps):,} steps, too many for this file. See {elsewhere}"
+            note = f"This change has {len(steps):,} nodes, too many for this file. See {elsewhere}"
             return {**diff, "source": 0, "steps": [], "unseen": [*diff["unseen"], note]}
         self._room -= size if steps else 0
         if lines not in self.sources:

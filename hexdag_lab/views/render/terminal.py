@@ -131,7 +131,7 @@ def run(
     shown = next((p for p in open_ if p.id == ask or (ask is None and card_model.waits_for_person(state, p))), None)
     below: list[Panel | Text] = [Text(line, "red") for line in troubles(state)[:2]]
     if check := check_line(state):
-        below.append(Text.assemble(("Check ", "dim"), check))
+        below.append(Text.assemble(("The goal is ", "dim"), check))
     if goal := wording.clean(masked_words(state.discussion.goal), 2 * width - len("Goal ")):
         below.insert(0, Text.assemble(("Goal ", "dim"), goal))
     if state.queue is not None and (held := describe_held_groups(state)):

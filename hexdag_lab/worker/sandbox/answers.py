@@ -11,7 +11,7 @@ from pydantic import ConfigDict, PydanticUserError, TypeAdapter, ValidationError
 
 from hexdag_lab.core.base.errors import NoRetry, SchemaError
 from hexdag_lab.core.base.secrets import masked_text
-from hexdag_lab.core.dag.answer import steer_call
+from hexdag_lab.core.dag.answer import REPAIR, steer_call
 from hexdag_lab.core.dag.code.proposed_text.answer_function import parameters_in, python_name
 from hexdag_lab.core.dag.tasks import do_task
 from hexdag_lab.worker.code_inputs import holds_secret, variable_names
@@ -21,8 +21,6 @@ from hexdag_lab.worker.files.watch import note_sandbox_files
 from hexdag_lab.worker.services import current_services
 
 from .scratch import CodeOutcome, Scratch
-
-REPAIR = "Repair the code, so that it works on the present data"  #: the note that is offered if the code fails
 
 
 def run_answer(inputs: dict[str, Any]) -> Any:

@@ -43,7 +43,7 @@ def test_the_header_has_one_chip_for_all_holds(names, holders):
     lab = Diary(GRAPH)
     lab.start(seats=(*seats(), *(replace(SCOUT, id=name) for name in names)))
     lab.runs("research")
-    assert [chip["text"] for chip in header(lab.state, {})["chips"]] == [f"2 steps held by {holders}"]
+    assert [chip["text"] for chip in header(lab.state, {})["chips"]] == [f"2 nodes held by {holders}"]
 
 
 def test_the_nodes_below_wait_and_are_not_submitted_ahead_while_others_run():
@@ -53,7 +53,7 @@ def test_the_nodes_below_wait_and_are_not_submitted_ahead_while_others_run():
         why(lab.state, "report") == why(lab.state, "mail") == "held after research by scout, which may propose a change"
     )
     assert header(lab.state, {})["chips"] == [
-        {"text": "2 steps held by scout", "search": "research+", "tone": "suspended"}
+        {"text": "2 nodes held by scout", "search": "research+", "tone": "suspended"}
     ]
     returns(lab)
     assert lab.in_pool() == ["mail#1", "other#1", "report#1"]

@@ -233,10 +233,10 @@ def test_a_change_of_a_large_graph_shows_its_neighbours_and_counts_the_rest():
     old = graphs.chain(60)
     picture = diff_picture(old, old.add_node(node("extra", "step_40")))
     assert {title: len(names) for title, names in contents(picture).items()} == {
-        "40 earlier steps": 40,
+        "40 earlier nodes": 40,
         "step_40": 1,
         "extra": 1,
-        "19 other steps": 19,
+        "19 other nodes": 19,
     }
     assert picture["waves"] == [(1, 40), (41, 41), (42, 42), (42, 60)]
 
@@ -329,4 +329,4 @@ def test_a_node_that_would_get_a_note_is_marked(run):
 
 def test_more_unlike_nodes_than_anybody_reads_are_one_stack():
     assert len(contents(dag_picture(graphs.unlike(101)))) == 101
-    assert list(contents(dag_picture(graphs.unlike(102)))) == ["load", "101 steps"]
+    assert list(contents(dag_picture(graphs.unlike(102)))) == ["load", "101 nodes"]

@@ -22,14 +22,14 @@ def describe_check(check: GoalCheck) -> str:
 
 
 def check_line(state: RunState) -> str:
-    """What a run's header says of its check; empty without `done_when`."""
+    """What a run's header says after "The goal is"; empty without `done_when`."""
     done_when = state.discussion.done_when
     if done_when is None:
         return ""
     if awaits_goal_check(state):
-        return f"{done_when.name} is checking v{state.version}"
+        return f"being checked in v{state.version}, by {done_when.name}()"
     if (check := state.discussion.goal_check) is None:
-        return f"{done_when.name} has not seen any results yet"
+        return f"not checked yet; {done_when.name}() checks it when the work is done"
     if stale_nodes := stale_in_check(state):
         return f"{describe_check(check)} (stale: {first_few(stale_nodes, MAX_NAMED)})"
     return describe_check(check)

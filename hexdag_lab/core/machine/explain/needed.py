@@ -42,12 +42,12 @@ class Needed(NamedTuple):
         if len(names) < 2:
             return listed(_named(names, viewer))
         if passes is None:
-            return _enough_of(names, viewer)
+            return _some_of(names, viewer)
         if all(passes([name]) for name in names) or not passes(names):  # a policy may ask its voters in stages
             return " or ".join(_named(names, viewer))
         if len(names) > MOST_TRIED:
             is_unanimous = not any(passes(set(names) - {name}) for name in names)
-            return listed(_named(names, viewer)) if is_unanimous else _enough_of(names, viewer)
+            return listed(_named(names, viewer)) if is_unanimous else _some_of(names, viewer)
         each = tuple(name for name in names if not passes(set(names) - {name}))
         if passes(each):
             return listed(_named(each, viewer))
@@ -63,7 +63,7 @@ def _choice_among(names: tuple[str, ...], passes: Callable[[Iterable[str]], bool
     if all(passes([name]) for name in names):
         return " or ".join(_named(names, viewer))
     if len(names) > MAX_COMBINED:
-        return _enough_of(names, viewer)
+        return _some_of(names, viewer)
     groups: list[tuple[str, ...]] = []  # each is enough, and no part of it is
     for size in range(1, len(names) + 1):
         for group in combinations(names, size):
@@ -75,12 +75,14 @@ def _choice_among(names: tuple[str, ...], passes: Callable[[Iterable[str]], bool
         shown = _named(members, viewer)
         return " or ".join(shown) if size == 1 else f"{size} of {listed(shown)}"
     if len(groups) > MAX_ALTERNATIVES:
-        return _enough_of(members, viewer)
+        return _some_of(members, viewer, at_least=size)
     return ", or ".join(listed(_named(group, viewer)) for group in groups)
 
 
-def _enough_of(names: tuple[str, ...], viewer: str) -> str:
-    return f"enough of {listed(_named(names, viewer))}"
+def _some_of(names: tuple[str, ...], viewer: str, at_least: int | None = None) -> str:
+    """Return "some of 5 voters (you, ann, lea and 2 others)", if too many groups would be enough to list them."""
+    how_many = "some" if at_least is None else f"at least {at_least}"
+    return f"{how_many} of {len(names)} voters ({listed(_named(names, viewer))})"
 
 
 def as_seen_by(names: Iterable[str], viewer: str) -> list[str]:

@@ -142,7 +142,7 @@ def _chips(members: Iterable[int], nodes: Sequence[DrawnNode]) -> list[Chip]:
             unlike.setdefault((wave, mark, author), []).extend(numbers)
     for numbers in unlike.values():
         if len(numbers) > MAX_UNLIKE:
-            chips.append(Chip(nodes=sorted(numbers), label=counted(len(numbers), "step")))
+            chips.append(Chip(nodes=sorted(numbers), label=counted(len(numbers), "node")))
         else:
             chips += [Chip(nodes=[number]) for number in numbers]
     for chip in chips:
@@ -194,7 +194,7 @@ def _columns(members: list[int], nodes: Sequence[DrawnNode]) -> tuple[list[int],
             columns[number] = column
         chip = Chip(nodes=numbers)
         if len(numbers) > 1:
-            chip["label"] = counted(len(numbers), f"{word} step")
+            chip["label"] = counted(len(numbers), f"{word} node")
         stacks.append(Box(key=word, chips=[chip]))
     return columns, waves, stacks
 

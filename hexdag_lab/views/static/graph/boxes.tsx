@@ -101,7 +101,7 @@ function Head({ stage: { scene, toggle, isList }, placed, head }: Props & { head
         {isFolded ? (
           <small>
             <Sign shape={scene.look(box)} />
-            {`${count(size)} ${size === 1 ? "step" : "steps"}`}
+            {`${count(size)} ${size === 1 ? "node" : "nodes"}`}
             {staleSuffix(scene.countStale(box))}
           </small>
         ) : (

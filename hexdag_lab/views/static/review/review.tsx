@@ -314,7 +314,7 @@ function Steps({ steps, evidence, to }: { steps: StepData[]; evidence: EvidenceD
         <h3>How it got there</h3>
         {toStudy && <Link act={toStudy}>All experiments</Link>}
       </div>
-      <p class="dim">{counted(steps.length, "step")}, with the change of the validation score</p>
+      <p class="dim">{counted(steps.length, "change")}, each with its effect on the validation score</p>
       <ol class="steps">
         {steps.slice(0, all ? undefined : MOST_STEPS).map(({ experiment, by, reason, gain, change, noise }) => (
           <li key={experiment}>
@@ -332,7 +332,7 @@ function Steps({ steps, evidence, to }: { steps: StepData[]; evidence: EvidenceD
           </li>
         ))}
       </ol>
-      {!all && steps.length > MOST_STEPS && <Link act={() => showAll(true)}>Show all {steps.length} steps</Link>}
+      {!all && steps.length > MOST_STEPS && <Link act={() => showAll(true)}>Show all {steps.length}</Link>}
     </>
   );
 }

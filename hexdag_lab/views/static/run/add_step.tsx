@@ -1,4 +1,4 @@
-// The form with which a person proposes one more step.
+// The form with which a person proposes one more node.
 
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { OperationData, StepChoices } from "../messages.d.ts";
@@ -50,13 +50,13 @@ export function AddStep({ choices, selected, acts, close }: Props) {
     if (!error) close();
   }
   return (
-    <form class="add-step" aria-label="Add a step" ref={form} onSubmit={(event) => void submit(event)}>
-      <h3>Add a step</h3>
+    <form class="add-step" aria-label="Add a node" ref={form} onSubmit={(event) => void submit(event)}>
+      <h3>Add a node</h3>
       {operation ? (
         <div class="step-fields">
           <label>
-            Step
-            <select aria-label="Step" value={operation.name} onChange={(event) => choose(event.currentTarget.value)}>
+            Node
+            <select aria-label="Node" value={operation.name} onChange={(event) => choose(event.currentTarget.value)}>
               {operations.map(({ name }) => (
                 <option key={name}>{name}</option>
               ))}
@@ -78,7 +78,7 @@ export function AddStep({ choices, selected, acts, close }: Props) {
         </div>
       ) : (
         <p>
-          There is no step to choose from. Give the lab a catalog with{" "}
+          There is no operation or agent to choose from. Give the lab a catalog with{" "}
           <code>hx.Lab(catalog=hx.Catalog(load, fit))</code>, say what an agent <code>does=</code>, or propose your own
           function with <code>run.propose(run.dag.add_node(fit))</code>.
         </p>
@@ -98,7 +98,7 @@ export function AddStep({ choices, selected, acts, close }: Props) {
   );
 }
 
-/** The selected node feeds the step's first input, or else just comes before it. */
+/** The selected node feeds the new node's first input, or else just comes before it. */
 const Arguments = ({ of: { agent, params, inputs }, selected }: { of: Step; selected: string }) => (
   <>
     {Object.entries(params).map(([key, preset]) =>

@@ -4,6 +4,7 @@ import { Ellipsis, Maximize2, Minimize2 } from "lucide-preact";
 import type { ComponentChildren } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import type { Acts } from "../pages/actions.d.ts";
+import { download } from "../workbench/download.ts";
 import { duration, now } from "../workbench/format.js";
 import { Chip, Twice, useClock } from "../workbench/parts.js";
 import { type Nav, Subject } from "../workbench/subject.tsx";
@@ -37,11 +38,29 @@ export function Header(props: Props) {
   const cancel = send({ act: "steer", verb: "cancel" });
   const isGoalUnmet = run.status === "SUCCEEDED" && run.goal_check?.tone === "bad";
   const tone = run.word.endsWith(" for you") || isGoalUnmet ? "needs" : run.status.toLowerCase();
+  const facts = !review?.isOpen && (
+    <span class="facts">{factsOf(run, hasTools).map((fact, k) => [k > 0 && " · ", fact])}</span>
+  );
+  // A goal is the title, and needs most of a row, so the tabs and the figures get a second one.
+  const hasTwoRows = hasTools && Boolean(run.goal);
+  const mayRetry = may && run.resting && run.failed > 0;
+  const repairs = may ? run.failed_answers : [];
+  const isRetryInMenu = hasTools && repairs.length === run.failed;
+  const retry = (
+    <button type="button" onClick={send({ act: "retry" })}>
+      Retry failed nodes
+    </button>
+  );
+  const saveReport = !run.queue && <SaveReport run={run.run} bench={bench} say={say} />;
+  async function askForRepairs() {
+    const refusals = await Promise.all(repairs.map((note) => bench.acts({ act: "send_note", ...note })));
+    say(refusals.filter(Boolean).join("; "));
+  }
   return (
-    <header class={run.goal ? "top has-goal" : "top"}>
+    <header class={`top ${run.goal ? "has-goal" : ""} ${hasTwoRows ? "two-rows" : ""}`}>
       <div class="about">
         {run.goal && (
-          <h2 class="run-goal" title={run.goal}>
+          <h2 class="run-goal" dir="auto" title={run.goal}>
             {run.goal}
           </h2>
         )}
@@ -55,13 +74,10 @@ export function Header(props: Props) {
           <Chip key={text} tone={tone} text={text} title="Find them" onClick={() => find(search)} />
         ))}
         {review?.back}
-        {!review?.isOpen && (
-          <span class="facts">{factsOf(run, hasTools).map((fact, k) => [k > 0 && " · ", fact])}</span>
-        )}
+        {!hasTwoRows && facts}
       </div>
       <div class="acts">
-        {children}
-        {hasTools && <FillWindow box={bench.box} />}
+        {!hasTwoRows && children}
         {maySteer && (
           <button type="button" onClick={send({ act: "steer", verb: run.paused ? "resume" : "pause" })}>
             {run.paused ? "Resume" : "Pause"}
@@ -70,18 +86,28 @@ export function Header(props: Props) {
         {maySteer && run.queue && (
           <Twice label="End the queue" again="End the queue and all its open cases?" act={cancel} />
         )}
-        {may && run.resting && run.failed > 0 && (
-          <button type="button" onClick={send({ act: "retry" })}>
-            Retry failed nodes
+        {repairs.length > 0 && (
+          <button
+            type="button"
+            class="primary"
+            title={repairs.map(({ node, text }) => `Sends ${node} the note: ${text}`).join("\n")}
+            onClick={() => void askForRepairs()}
+          >
+            {repairs.length === 1 ? "Ask for a repair" : `Ask for ${repairs.length} repairs`}
           </button>
         )}
+        {mayRetry && !isRetryInMenu && retry}
         {may && run.stale > 0 && (
           <button type="button" onClick={send({ act: "stale" })}>
             Run stale again
           </button>
         )}
+        {run.resting && saveReport}
+        {hasTools && <FillWindow box={bench.box} />}
         {hasTools && (
           <Menu>
+            {mayRetry && isRetryInMenu && retry}
+            {!run.resting && saveReport}
             <button type="button" onClick={() => bench.svg?.()}>
               Download as SVG
             </button>
@@ -89,6 +115,12 @@ export function Header(props: Props) {
           </Menu>
         )}
       </div>
+      {hasTwoRows && (
+        <div class="views">
+          {children}
+          {facts}
+        </div>
+      )}
       {said && (
         <p role="status" class="run-trouble bad">
           {said}
@@ -96,7 +128,7 @@ export function Header(props: Props) {
       )}
       {run.goal_check && (
         <p class="run-check">
-          <span class="dim">Check</span> <span class={run.goal_check.tone}>{run.goal_check.text}</span>
+          <span class="dim">The goal is</span> <span class={run.goal_check.tone}>{run.goal_check.text}</span>
         </p>
       )}
       {run.dry_run && <p class="dry-run">{run.dry_run}</p>}
@@ -133,6 +165,25 @@ function factsOf(run: RunHead, hasTeam: boolean): ComponentChildren[] {
     polledAt && `polled ${duration(Math.max(1, now() - polledAt))} ago`,
   ];
   return facts.filter(Boolean);
+}
+
+function SaveReport({ run, bench, say }: { run: string; bench: RunBench; say: (error: string) => void }) {
+  const [isBusy, setBusy] = useState(false);
+  async function save() {
+    if (isBusy) return;
+    setBusy(true);
+    const answer = await bench.acts({ t: "report" });
+    setBusy(false);
+    if (typeof answer === "string") return say(answer);
+    say("");
+    download(new Blob([answer.remark], { type: "text/html" }), `${run}-report.html`);
+  }
+  // It is not `disabled` meanwhile, because it would lose the keyboard's focus.
+  return (
+    <button type="button" aria-busy={isBusy} onClick={() => void save()}>
+      Save report
+    </button>
+  );
 }
 
 const Tool = ({ label, act, icon }: { label: string; act: () => void; icon: ComponentChildren }) => (

@@ -19,7 +19,7 @@ from hexdag_lab.judge.plain_files.running.tracing.trace import SeenScore
 
 from .plain_run import PlainRun
 
-AS_NODES = 'write the steps as @hx.node functions, and call run.improve (see "Studies" in the manual)'
+AS_NODES = 'write your code as @hx.node functions, and call run.improve (see "Studies" in the manual)'
 _SPLIT = "X_train, X_test, y_train, y_test = train_test_split(X, y, random_state=0)"
 #: The reason and the fix, the most telling first.
 _LOST_SCORES: dict[LostScore, tuple[str, str]] = {
