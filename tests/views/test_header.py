@@ -54,7 +54,7 @@ def lab_options():
 def test_a_time_left_rests_on_finished_work_of_the_same_kind(finished, remaining, expected):
     records = {"first": DONE, "second": NodeRecord(state=NodeState.READY)}
     left = seconds_left(hx.Dag.of(finished, remaining), records, slots=1, at=0, told={})
-    assert left == pytest.approx(expected, rel=0.01)
+    assert (left and round(left)) == expected
 
 
 def test_there_is_no_time_left_while_a_node_waits_for_a_person():

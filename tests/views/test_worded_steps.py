@@ -153,7 +153,7 @@ def test_a_task_is_a_step_with_its_agent_and_its_whole_text(team_lab, run):
         f"  task │ {second}",
     ]
     shown = card(run, proposal)
-    assert (shown["summary"], shown["is_drawn_whole"]) == ("1 node · no new code", False)
+    assert (shown["summary"], shown["is_drawn_whole"]) == ("1 task · no new code", False)
     assert escape(second) in proposal._repr_mimebundle_()["text/html"]
     proposal.vote("dana", "approve")
     run.wait(30)

@@ -22,7 +22,9 @@ def broken():
 def test_the_note_of_the_header_repairs_a_failed_answer_and_is_not_offered_for_other_nodes(lab, serve):
     add_analyst(lab, serve, python(TOTAL), "Three units.", python(TOTAL.replace("units", "pieces")), "Nine pieces.")
     run = lab.start(hx.Dag.of(sales, broken, hx.task("analyst", "How many?", name="answer").after("sales")))
-    assert run.result("answer", 120) == 3
+    with pytest.raises(hx.RunFailed):
+        run.wait(120)
+    assert header(run.state, {})["failed_answers"] == []
     run.set_result("sales", sales_of(4, 5).rename(columns={"units": "pieces"}))
     run.run_stale()
     with pytest.raises(hx.RunFailed):
@@ -32,5 +34,5 @@ def test_the_note_of_the_header_repairs_a_failed_answer_and_is_not_offered_for_o
     until(lambda: "run" in screen.parts)
     assert screen.act("send_note", **note) == ""
     screen.bench.stop()
-    until(lambda: run.state.nodes["answer"].state == "SUCCEEDED", timeout=120)
+    until(lambda: run.state.nodes["answer"].state == "SUCCEEDED", seconds=120)
     assert run.result("answer") == 9
