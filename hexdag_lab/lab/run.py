@@ -1638,9 +1638,10 @@ class Run:
         return results_shown.nodes_compared(self.view, self.node(a).name, self.node(b).name)
 
     def report(self, path: str | PathLike[str]) -> Path:
-        """Write the whole run into one HTML file, with a slider over time. The file needs no server.
+        """Write the run into one HTML file: its goal, its answer and findings, what people decided, and how it went.
 
-        The report of a notebook's or script's study has the verdict, the diff, the cells and the experiments instead.
+        The file needs no server. The report of a notebook's or script's study has the verdict, the diff, the cells and
+        the experiments instead.
 
         Args:
             path: The file to write.
@@ -1651,7 +1652,6 @@ class Run:
         Raises:
             OSError: If the file cannot be written.
         """
-        await_previews(self.feed)
         file = Path(path)
         file.write_text(screens.show(self, "report"), "utf-8")
         return file

@@ -10,14 +10,14 @@ from typing import Any
 
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.base.screens import Screen
-from hexdag_lab.core.dag.cells import CELLS, has_regions
+from hexdag_lab.core.dag.cells import has_regions
 from hexdag_lab.lab import Lab, ProposalHandle, Run, SharedDraft, Study
 from hexdag_lab.lab.inbox import InboxList
 from hexdag_lab.lab.kernel import in_kernel
 from hexdag_lab.lab.lab import lab_of
 from hexdag_lab.lab.notebook.live_graph import LiveGraph
 from hexdag_lab.lab.queues.cell import CellsBehind
-from hexdag_lab.lab.run import export_code, run_holding, run_of_trial
+from hexdag_lab.lab.run import run_holding, run_of_trial
 from hexdag_lab.lab.trial import TrialHandle
 from hexdag_lab.runtime.publish.call_list import CallList
 from hexdag_lab.runtime.publish.results_shown import Comparison
@@ -53,16 +53,10 @@ def render(value: object, screen: Screen) -> Any:
             from .session.user_session import Identity
 
             return WorkbenchWidget(lab, Identity(lab.owner.id, "notebook"))
-        case "report", Run() as run if has_regions(run.state.dag.nodes.get(CELLS)):
-            from .render.file_report import file_report
-
-            return file_report(run.state, [one.state for one in run.studies if one.state], lab_of(run).owner.id)
         case "report", Run() as run:
-            from .render.report import report
+            from .session.reports import report_of
 
-            lab = lab_of(run)
-            standings = lab.standings(run.agents)
-            return report(run.events(), run.log(), standings, lab.owner.id, view=run.view, code=export_code(run).text)
+            return report_of(run, lab_of(run).owner.id)
         case "cell", CellsBehind() as behind:
             from .notebook.version_offers import display_queue_offer
 

@@ -40,6 +40,13 @@ class GraphRequest(TypedDict):
     as_svg: NotRequired[bool]  # it wants a file to save instead
 
 
+class ReportRequest(TypedDict):
+    """Asks for the open run's report, as this viewer may see it. The file is the text of an `ok` answer."""
+
+    t: Literal["report"]
+    n: int
+
+
 class GoMessage(TypedDict):
     """Show something else. `past` is a moment in Unix seconds, or null for the present."""
 
@@ -512,6 +519,7 @@ ToServer = (
     | ExperimentRequest
     | CellRequest
     | HistoryRequest
+    | ReportRequest
     | ConversationRequest
     | DecidedCallsRequest
     | ByeMessage

@@ -37,6 +37,7 @@ from .item_pages import checked_query
 from .lab_files import LabFiles
 from .lab_pages import LabPages, is_of_file
 from .own_changes import step_choices
+from .reports import report_or_error
 from .review_pages import ReviewPages
 from .run_screen import PANES, RunScreen
 from .updates import PageClosed, Updates
@@ -162,6 +163,8 @@ class Workbench:
                 self.updates.do(partial(self._reviews.receive, message))
             case "history":
                 self.updates.do(partial(self._respond, message.copy()))
+            case "report" if self._scope is None:  # in a thread of its own, because a long run takes seconds
+                threading.Thread(target=self._report, args=(message["n"],), name="hexdag-report", daemon=True).start()
             case "bye":
                 self.updates.do(self._rest)
             case "do":  # in a thread of its own, because it may wait for a store or a leader
@@ -311,6 +314,11 @@ class Workbench:
         with suppress(PageClosed):
             self._send(done(message.get("n", 0), text))
             self.updates.do(self._refresh)
+
+    def _report(self, number: int) -> None:
+        answer = report_or_error(None if self._run is None else self._run.run, self.user.viewer)
+        with suppress(PageClosed):
+            self._send(done(number, answer))
 
     def _respond(self, request: HistoryRequest) -> None:
         """Answer the history of a file."""

@@ -11,6 +11,7 @@ import NOTES from "./node/notes.css";
 import PAGES from "./pages/pages.css";
 import { REVIEW_STYLE } from "./review/styles.ts";
 import DOCK from "./run/dock.css";
+import HEADER from "./run/header.css";
 import RUN from "./run/run.css";
 import BOARD from "./study/board.css";
 import CELL from "./study/cell.css";
@@ -20,6 +21,7 @@ import WORKBENCH from "./workbench/workbench.css";
 export const STYLES = [
   WORKBENCH,
   RUN,
+  HEADER,
   PAGES,
   REVIEW_STYLE,
   BOARD,

@@ -1,6 +1,6 @@
 import type { ComponentChildren, ComponentProps } from "preact";
 import type { Graph } from "../graph/live_graph.tsx";
-import type { CardData, ShownParts } from "../messages.d.ts";
+import type { CardData, ReportRequest, ShownParts } from "../messages.d.ts";
 import type { NodeData } from "../node/data.d.ts";
 import type { GroupPanel } from "../node/group.tsx";
 import type { Acts, Go } from "../pages/actions.d.ts";
@@ -43,6 +43,7 @@ export type RunHead = ComponentProps<typeof Moments>["run"] & {
   thinking: string[];
   troubles: string[];
   failures: { node: string; error: string; trace: string }[];
+  failed_answers: { node: string; text: string }[];
   starting: boolean;
   finished: boolean;
   paused: boolean;
@@ -55,7 +56,7 @@ export type Viewer = { name: string; cell: boolean; keys: boolean; panes: string
 /** The part of workbench.js's `Bench` that a run's page uses. */
 export type RunBench = {
   box: HTMLElement;
-  acts: Acts;
+  acts: Acts & ((request: Omit<ReportRequest, "n">) => Promise<string | { remark: string }>);
   go: Go;
   find(text: string): void;
   svg?(): void;

@@ -74,7 +74,7 @@ export function RunPage({ bench, parts, graph, Frame = "main" }: PageProps) {
       </Header>
       {!reviewed && (members.length > 0 || changes) && (
         <Team members={members} isLive={!run.past && run.status === "RUNNING"}>
-          {changes && <Link act={addStep}>Add a step</Link>}
+          {changes && <Link act={addStep}>Add a node</Link>}
         </Team>
       )}
       {(TIME_TABS.includes(shown) || run.past) && <Moments run={run} go={go} />}
