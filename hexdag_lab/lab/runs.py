@@ -154,6 +154,7 @@ def start(
                 raise
     connection.feed(id_).wait(lambda state: state.started, 30)
     connection.held.add(id_)
+    connection.started_runs.add(id_)
     connection.names.share(id_, namespaces_of(entry.spec for entry in dag.entries.values()))
     return id_
 

@@ -31,16 +31,18 @@ from hexdag_lab.core.runs.question import Question
 from hexdag_lab.core.runs.run import NodeState, RunStatus
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.votes.policy import Verdict
+from hexdag_lab.runtime.agents.first_plans import hasten_plan
 from hexdag_lab.runtime.artifacts.results import Tell
 from hexdag_lab.runtime.publish.feed import Feed
 from hexdag_lab.runtime.thread import result
 from hexdag_lab.serialization import preview as previewing
 
-from .kernel import deaf_in_cells, in_main_thread
+from .kernel import deaf_in_cells, in_cell, in_main_thread
 
 POLL_INTERVAL = 0.2  #: seconds between looks whether only people are missing
 MAX_PROPOSALS_NAMED = 3
 MAX_TIMER = 60.0  #: seconds for which a cell waits for the default of a question
+LOOK_TO_PLAN = 1.0  #: seconds from a cell's look at a run until its deferred plan is asked for
 FIRST_WORD, NEXT_WORD = 1.0, 5.0  #: seconds until a message shows how many are left, and between two such messages
 
 
@@ -50,6 +52,12 @@ def answer(future: Future[Any], timeout: float | None = 30.0) -> Any:
     if isinstance(value, Refused):
         raise value
     return value
+
+
+def notice_look(run_id: str) -> None:
+    """Call this when a run is read. A cell that does so may be polling it, which is a way to wait."""
+    if in_cell():
+        hasten_plan(run_id, within=LOOK_TO_PLAN)
 
 
 def wait(
@@ -73,6 +81,7 @@ def wait(
         proposal: The id of the proposal whose missing votes to name; "" for all open proposals.
         mentions_rejections: Whether to print why the wait goes on after somebody has rejected a proposal.
     """
+    hasten_plan(feed.state.run)
     future = feed.until(condition)
     deadline = inf if timeout is None else time.monotonic() + timeout
     is_in_cell = in_main_thread()  # of a notebook's kernel
@@ -151,6 +160,7 @@ async def awaited(
     """`wait` with `await`. It refuses only in a cell of a kernel that hears no click while a cell awaits.
 
     It looks now and then: in a kernel, an interrupt waits for a loop that turns, and ipykernel wakes none."""
+    hasten_plan(feed.state.run)
     future = asyncio.wrap_future(feed.until(condition))
     deaf = in_main_thread() and in_deaf_cell()
     votes = _MissingVotes(feed, proposal)

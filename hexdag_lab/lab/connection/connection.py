@@ -83,6 +83,7 @@ class Connection:
         guests: The invited agents by name, as they were last read from the store.
         site: Where the lab is, for watching the files of its nodes.
         held: The runs that this process has started or attached.
+        started_runs: Of these, the runs that it has started.
         surroundings: Shares this process's directory, variables and settings with the workers of those runs.
         names: The owner's functions, imports and constants, for code that is proposed as text.
         given: By run, the graph that `lab.start` got, if its code had changed by then.
@@ -111,6 +112,7 @@ class Connection:
         self.agents: dict[str, Agent] = {}
         self.guests: dict[str, Agent] = {}
         self.held = HeldRuns(self.feed)
+        self.started_runs: set[str] = set()
         self.unread = UnreadResults()
         self.given: dict[str, Dag] = {}
         self.idle_agents: dict[tuple[str, str], int] = {}

@@ -59,6 +59,7 @@ from hexdag_lab.worker.reporter.agent_link import AgentLink
 
 from . import prompts as agent_prompts
 from . import watcher as watching
+from .first_plans import until_plan_is_due
 from .places import Places
 from .stored_catalog import with_reloads
 
@@ -357,6 +358,7 @@ class AgentRunner:
 
     async def _ask_reply(self, run: str, id_: int, agent: str) -> None:
         """Runs an agent's turn, and submits what comes of it: words, a proposal or a failure."""
+        await until_plan_is_due(run, id_, agent, lambda: self._door.view(run).state)
         own = await self._ours(run, agent, lambda state: state.discussion.open_turn(id_, agent) is None)
         if own is None:
             return
