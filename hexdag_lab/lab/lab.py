@@ -80,7 +80,7 @@ from .dry_runs import check_may_start_real_run, check_same_kind
 from .idle_owners import warn_of_idle_owners
 from .inputs import check_start, checked_goal, graph_for_goal, has_task_for_all_inputs
 from .kernel import current_shell, in_kernel, keep_app_globals, public_names
-from .notebook import live_inputs, live_options
+from .notebook import live_goal, live_inputs, live_options
 from .notebook import own_run as own_runs
 from .notebook.defining_file import defining_file, this_notebook
 from .notebook.live_graph import (
@@ -97,13 +97,14 @@ from .queues import checks as queue_checks
 from .queues import moved_nodes
 from .queues import options as queue_options
 from .queues import refusals as queue_refusals
+from .repeated_runs import warn_of_same_goal
 from .run import Run
 from .run_index import GOING_ON, RunRow, checked_id, credits_of, run_ids, run_rows
 from .study import experimenters
 from .study import study as study_api
 from .study.links import StudyLinks
 from .tools import disk
-from .waiting import told_left
+from .waiting import notice_look, told_left
 
 if TYPE_CHECKING:
     from distributed import Client
@@ -318,6 +319,7 @@ class Lab:
             tool_policy: Whose votes decide the calls of tools that need approval. Defaults to the lab's.
             budget: Limits of time, money and nodes; a number limits money. At a limit, the run pauses and asks.
             goal: What the run is for. All agents see it, and those with `plans=True` propose a graph for it.
+                Without `run_id`, it warns if an earlier `Lab` has lately started a run with the same goal and inputs.
             dry_run: Whether its actions are only listed, in `Run.planned_actions`. It also skips nodes with
                 `effects=True`, and refuses HTTP requests that may write. Model calls are real and paid, and unmarked
                 code can still change files and databases, or send mail. This holds for the run's life and its forks.
@@ -350,11 +352,14 @@ class Lab:
         file = defining_file(dag)
         for remark in self._dead_defaults(now, file):
             warnings.warn(remark, stacklevel=2)
+        kept_inputs = self._kept(given)
+        if goal is not None and run_id is None:
+            warn_of_same_goal(connection, checked_goal(goal), kept_inputs, is_dry_run=dry_run)
         id_ = self._start(
             now,
             file,
             run_id=run_id,
-            inputs=self._kept(given),
+            inputs=kept_inputs,
             schedule=schedule,
             policy=policy,
             tool_policy=tool_policy,
@@ -389,7 +394,8 @@ class Lab:
     def live(self, run_id: str | None = None, **start: Unpack[StartOptions]) -> Run:
         """Return this notebook's own run, whose graph follows its cells: see `Run.follow`.
 
-        It continues the run of an earlier session, so that *Restart and run all* repeats nothing.
+        It continues the run of an earlier session, so that *Restart and run all* repeats nothing. With a `goal`,
+        planners are asked when the cell has ended, or as soon as it waits for the run.
 
         A cell asks before it pays over a dollar for a node again. That includes a renamed function, and a node that
         another live run has paid for since the lab was opened. A cell's output is cut if it is very long, and its
@@ -420,18 +426,20 @@ class Lab:
         check_other_followers(connection, id_, is_dry_run=dry_run is not None)
         given = start.get("inputs")
         inputs = None if given is None else live_inputs.LiveInputs(given, connection.shipping.keep)
-        if exists:
-            self.attach(id_)
-            chosen_policy = None if self.policy == policy_of("solo") else self.policy
-            options = {"policy": chosen_policy, "tool_policy": self.tool_policy, **start}
-            for remark in live_options.apply_options(connection, id_, options):
-                warnings.warn(remark, stacklevel=2)
-        else:
-            check_start(Dag.of(), {}, start.get("schedule", "ready"), ())  # no node takes the inputs yet
-            how: dict[str, Any] = {**start, "inputs": inputs.kept if inputs else FrozenDict()}
-            self._start(Dag.of(), this_notebook(), run_id=id_, dry_run=dry_run, **how)
-        LiveGraph(connection, id_, repeat=REPEAT_AT_ONCE, take_over=False, inputs=inputs).update()
-        return self._watch_cells(Run(connection, id_))
+        with live_goal.planning_after_cell(connection, id_, start.get("goal")):
+            if exists:
+                self.attach(id_)
+                chosen_policy = None if self.policy == policy_of("solo") else self.policy
+                options = {"policy": chosen_policy, "tool_policy": self.tool_policy, **start}
+                for remark in live_options.apply_options(connection, id_, options):
+                    warnings.warn(remark, stacklevel=2)
+            else:
+                check_start(Dag.of(), {}, start.get("schedule", "ready"), ())  # no node takes the inputs yet
+                how: dict[str, Any] = {**start, "inputs": inputs.kept if inputs else FrozenDict()}
+                dag = live_goal.first_graph(connection, start.get("goal"))
+                self._start(dag, this_notebook(), run_id=id_, dry_run=dry_run, **how)
+            LiveGraph(connection, id_, repeat=REPEAT_AT_ONCE, take_over=False, inputs=inputs).update()
+            return self._watch_cells(Run(connection, id_))
 
     def queue(
         self,
@@ -658,7 +666,10 @@ class Lab:
         connection = self._connection
         connection.check_open()
         here = {*connection.held.ids(), *connection.client.runs()} if connection.leads else None
-        return connection.run(run_rows(connection.store, here))
+        rows = connection.run(run_rows(connection.store, here))
+        for row in rows:
+            notice_look(row.id)
+        return rows
 
     def delete(self, run_id: str, *, by: Agent | str | None = None) -> int:
         """Remove an inactive run, with its journal and its studies, and free its disk space.

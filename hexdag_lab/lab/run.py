@@ -116,7 +116,7 @@ from .study import terms as study_terms
 from .study.links import StudyLinks
 from .tools import disk, saved_votes
 from .trial_plans import AS_RECORDED, plan_for_code, rewind_of
-from .waiting import await_previews, awaited, is_at_standstill, people_only, undecided, wait
+from .waiting import await_previews, awaited, is_at_standstill, notice_look, people_only, undecided, wait
 
 if TYPE_CHECKING:
     from opentelemetry.trace import TracerProvider
@@ -158,7 +158,7 @@ class Run:
         """A read-only snapshot of the run."""
         feed = self.feed
         live, read = live_graph_of(self._connection, self.id), self._connection.client.reader(self.id)
-        behind = None if live is None else live.sync.behind
+        behind = None if live is None else live.sync.behind_in(feed.state)
         return RunView(feed.state, read, self._connection.owner.id, feed.measured, behind=behind)
 
     @property
@@ -1775,6 +1775,7 @@ class Run:
         notebook_graph = live_graph_of(self._connection, self.id)
         if notebook_graph is not None and in_cell():
             notebook_graph.update()
+            notice_look(self.id)
         feed = self._connection.feed(self.id)
         if feed.deleted and feed.broken is not None:
             # The same error is raised each time, and its traceback would keep growing.
