@@ -43,8 +43,10 @@ def question_digest(entry: Entry) -> str:
     params = dict(spec.data)
     if is_task(spec):
         params.pop(TITLE, None)  # it is only for people
-    upstreams = sorted((wire.param, wire.up) for wire in entry.wires if wire.param is not None)
-    question = (spec.code.digest, spec.agent, params, dict(spec.inputs), tuple(upstreams))
+    # It stays the same question if a variable takes the place of a node, as after *Take the code*.
+    inputs = {param: source.removeprefix(f"{spec.name}.") for param, source in spec.inputs.items()}
+    wires = (wire for wire in entry.wires if wire.param is not None and spec.inputs.get(wire.param) != wire.up)
+    question = (spec.code.digest, spec.agent, params, inputs, tuple(sorted((wire.param, wire.up) for wire in wires)))
     return sha256(canonical(question)).hexdigest()
 
 

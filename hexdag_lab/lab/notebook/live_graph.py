@@ -40,7 +40,7 @@ from hexdag_lab.lab.corrected_keys import awaits_retry, with_corrected_keys
 from hexdag_lab.lab.kernel import current_shell, deleted_cells
 from hexdag_lab.lab.late_hiding import warn_of_late_hiding
 from hexdag_lab.lab.reloading import reload_change
-from hexdag_lab.lab.results import STORED_WITHIN, awaited_result, warn_of_outdated
+from hexdag_lab.lab.results import STORED_WITHIN, awaited_result, warn_of_outdated, warn_user
 from hexdag_lab.lab.spending import SpendingAnswers
 from hexdag_lab.lab.waiting import needed, wait
 from hexdag_lab.runtime.publish.feed import Feed
@@ -50,6 +50,7 @@ from . import approved as approved_cells
 from . import definitions, earlier_prices, follower, live_inputs, loaded_modules, taken_cells
 from . import graph_update as graph_updates
 from . import refresh as refreshes
+from .questions import AskedQuestion, questions_in, with_own_inputs
 
 if TYPE_CHECKING:
     from IPython.core.interactiveshell import ExecutionInfo, ExecutionResult, InteractiveShell
@@ -82,6 +83,8 @@ def check_other_followers(connection: Connection, run_id: str, *, is_dry_run: bo
     shell = shell_here()
     for other in followers:
         if not isinstance(other, LiveGraph) or other.shell is not shell or other._connection is not connection:
+            continue
+        if other.only_questions:  # it stops following
             continue
         if is_dry_run and not other.is_dry_run:
             text = f"the real run {other.run_id} follows these cells, so it would act on each edit of the dry run"
@@ -153,6 +156,8 @@ class LiveGraph(FollowingRun):
     Attributes:
         sync: What the latest update has found.
         defined: The notebook's nodes when they were last looked for.
+        questions: Those of them that `%%ask` has made.
+        only_questions: Whether a question has started to follow the cells, and no other node is taken from them.
         modules: The user's modules that the notebook has imported.
         held_code: The new code of failed nodes, which the next retry brings in.
         taken: The approved version that its cells were offered.
@@ -170,8 +175,11 @@ class LiveGraph(FollowingRun):
         repeat: float,
         take_over: bool,
         inputs: live_inputs.LiveInputs | None,
+        only_questions: bool = False,
     ) -> None:
         self._connection, self.run_id, self._repeat, self._inputs = connection, run_id, repeat, inputs
+        self.only_questions = only_questions
+        self.questions: dict[str, AskedQuestion] = {}
         self.is_dry_run = self.feed.state.dry_run is not None
         self.shell = shell_here()
         self.notebook = follower.notebook_name(self.shell)
@@ -199,6 +207,7 @@ class LiveGraph(FollowingRun):
         self._claim = follower.NotebookClaim(connection, run_id, self.notebook, take_over=take_over)
         connection.surroundings.hold(run_id, take_over=True)
         earlier_prices.pass_on_prices(connection, run_id)
+        self._leave_questions_behind()
         followers.append(self)
         self._listeners: dict[str, Callable[..., None]] = {
             "pre_run_cell": self._cell_begins,
@@ -208,6 +217,17 @@ class LiveGraph(FollowingRun):
             self.shell.events.register(event, function)
         self.screen: object = old.screen if old else None
         self.screen = screens.show(self, "cells")
+
+    def _leave_questions_behind(self) -> None:
+        """Stop a run that only a question has started, since the notebook now has another one."""
+        for other in list(followers):
+            if not isinstance(other, LiveGraph) or other.shell is not self.shell or not other.only_questions:
+                continue
+            other.stop()
+            if other._connection is self._connection:  # else the cell that opens the lab has made another one
+                text = f"the questions so far stay behind in run {other.run_id}, and are not part of run {self.run_id}"
+                fix = "to keep them together, call lab.live above the first question, or without a name"
+                warn_user(f"{text}; {fix}", UserWarning)
 
     @property
     def feed(self) -> Feed:
@@ -296,8 +316,15 @@ class LiveGraph(FollowingRun):
         found = {name: one for name, one in self._definitions.scan().items() if not one.by_hand or name in self._given}
         for name in self._left_to_planners():
             found.pop(name, None)
+        # A question counts only in the variable of its name, and only in the run where it was asked.
+        found = {name: one for name, one in found.items() if not isinstance(one.origin[0], AskedQuestion)}
+        if self.only_questions:
+            found = {}
+        self.questions = questions_in(self.shell).of_run(self._connection, self.run_id)
+        found |= {name: definitions.DefinedNode(one.spec, (one, None)) for name, one in self.questions.items()}
         made = [name for name, one in found.items() if not one.is_from(self.defined.get(name))]
-        self._made += [name for name in made if not found[name].has_cell_of(self.defined.get(name))]
+        functions = [name for name in made if name not in self.questions]  # a question's cell shows it itself
+        self._made += [name for name in functions if not found[name].has_cell_of(self.defined.get(name))]
         self._wanted.update(made)
         self._retried.update(self._ever.intersection(made))  # after a restart, a failure is not repeated
         self._ever.update(found)
@@ -363,13 +390,17 @@ class LiveGraph(FollowingRun):
             wait(self.feed, partial(self._is_decided, self._asked[0], name), left(), self._needed)
             self.update()
         if name not in self.feed.state.nodes and name in self.sync.behind:
-            raise _not_in_graph(name, self.sync)
+            raise self.why_missing(name)
         value = awaited_result(self._connection, self.run_id, name, left())
         if self.deferred:
             self.update()
             value = awaited_result(self._connection, self.run_id, name, left())
         warn_of_outdated(self.view, [name])
         return value
+
+    def why_missing(self, name: str) -> Refused:
+        """Return the error for a node whose cell is not in the graph."""
+        return _not_in_graph(name, self.sync)
 
     def _is_decided(self, id_: str, node: str, state: RunState) -> bool:
         """Whether a proposal is decided, or waits for people while a node has an older result to show."""
@@ -442,10 +473,11 @@ class LiveGraph(FollowingRun):
             self._asked = None
         others = approved_cells.borrowed(state, self.defined, self.shell.user_ns, self.owner, self._connection.shipping)
         specs = [_wired_as_in(state.dag, one) for one in self.defined.values()]
+        inputs = state.inputs if self._inputs is None else self._inputs.update(self.shell.user_ns)
         update_to = partial(
             graph_updates.graph_update,
             state,
-            inputs=state.inputs if self._inputs is None else self._inputs.update(self.shell.user_ns),
+            inputs=with_own_inputs(state, inputs, {name: one.origin[0] for name, one in self.defined.items()}),
             merged=partial(approved_cells.merged, shipping=self._connection.shipping),
             renewed=others.renewed,
             agreed=self._agreed,
@@ -671,7 +703,7 @@ def _saved_text(notebook: str) -> str | None:
 
 def live_graph_of(connection: Connection, run_id: str) -> LiveGraph | None:
     """Return the graph by which a run follows this notebook, if it does."""
-    return next((graph for graph in _graphs(connection) if graph.run_id == run_id), None)
+    return next((graph for graph in graphs_of(connection) if graph.run_id == run_id), None)
 
 
 def keep_out_of_live_runs(ideas: Iterable[object], baseline: Dag) -> None:
@@ -684,9 +716,10 @@ def keep_out_of_live_runs(ideas: Iterable[object], baseline: Dag) -> None:
 
 def stop_following(connection: Connection) -> None:
     """Let no run of a lab follow this notebook any longer."""
-    for graph in _graphs(connection):
+    for graph in graphs_of(connection):
         graph.stop()
 
 
-def _graphs(connection: Connection) -> list[LiveGraph]:
+def graphs_of(connection: Connection) -> list[LiveGraph]:
+    """Return the graphs of a lab's runs that follow a notebook, the latest last."""
     return [graph for graph in followers if isinstance(graph, LiveGraph) and graph._connection is connection]

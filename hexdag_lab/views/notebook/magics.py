@@ -1,5 +1,7 @@
 """Magics for IPython, after `%load_ext hexdag_lab`. They are shortcuts for the public API, and decide nothing.
 
+`%%ask drop(sales, returns)`
+    Asks an agent the question that the cell has: see `ask_magic`.
 `%%node retries=2, requires={"gpu"}`
     Makes the function that the cell defines a node with these options.
 `%lab`, `%lab inbox`
@@ -17,6 +19,7 @@ import argparse
 import ast
 import re
 import shlex
+import sys
 import time
 from collections.abc import Coroutine, Iterator, Mapping
 from typing import Any, TypeVar
@@ -48,6 +51,8 @@ from hexdag_lab.runtime.thread import LoopThread
 from hexdag_lab.support.judge_registry import has_judge, load_part
 from hexdag_lab.views.model.shown_diff import shown
 from hexdag_lab.views.render.pictures import listing
+
+from . import ask_magic
 
 T = TypeVar("T")
 
@@ -352,9 +357,12 @@ def _show_diff(run: Run, change: Changeset) -> None:
 
 
 def register(shell: Any) -> None:
-    """Add them to a notebook, and record its calls of language models from now on."""
+    """Add them and the name `hx` to a notebook, and record its calls of language models from now on."""
     if has_judge():
         load_part("record_calls_of")(shell)
+    if "hx" not in shell.user_ns:
+        shell.push({"hx": sys.modules["hexdag_lab"]}, interactive=False)
+    ask_magic.register(shell)
     magics = Magics(shell)
     shell.register_magic_function(magics.node, "cell", "node")
     shell.register_magic_function(magics.lab, "line", "lab")

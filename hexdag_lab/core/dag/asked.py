@@ -1,0 +1,33 @@
+"""The task of a cell with `%%ask`, which is called a question here.
+
+`%%ask causes(drop, sales)` has a parameter for each name. A node, here `drop`, is wired as usual. The value of a
+variable is an input of the run that only this task takes, `causes.sales`, so nothing else can change it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from .node import NodeSpec
+from .tasks import ESCAPED_INPUTS, is_task, task
+
+
+def question_task(name: str, text: str, agent: str, nodes: Mapping[str, str | None]) -> NodeSpec:
+    """Return the task of a question. `nodes` has the node for each name in its brackets, or None for a variable."""
+    parameters = {ESCAPED_INPUTS.get(given, given): node for given, node in nodes.items()}
+    inputs = {parameter: node or f"{name}.{parameter}" for parameter, node in parameters.items()}
+    return task(agent, text, name=name, inputs=inputs)
+
+
+def own_inputs(spec: NodeSpec) -> dict[str, str]:
+    """Return the run's input for each variable that a question has taken, as in `{"sales": "causes.sales"}`."""
+    if not is_task(spec):
+        return {}
+    variables = {parameter: variable for variable, parameter in ESCAPED_INPUTS.items()}
+    pairs = spec.inputs.items()
+    return {variables.get(parameter, parameter): key for parameter, key in pairs if key == f"{spec.name}.{parameter}"}
+
+
+def is_question(spec: NodeSpec) -> bool:
+    """Whether a node is a task that names each of its inputs, as a question does."""
+    return is_task(spec) and bool(spec.inputs)

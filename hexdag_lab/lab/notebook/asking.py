@@ -1,0 +1,133 @@
+"""What a cell with `%%ask` does. It checks everything first, so that a bad cell sends and pays nothing."""
+
+from __future__ import annotations
+
+import builtins
+from collections.abc import Mapping, Sequence
+from difflib import get_close_matches
+from functools import partial
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from hexdag_connection.agents.model_config import EXAMPLE
+
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.asked import is_question, own_inputs, question_task
+from hexdag_lab.core.dag.node import Node, NodeSpec
+from hexdag_lab.core.machine.history import divergence_of
+from hexdag_lab.lab.connection.connection import Connection
+
+from .live_graph import LiveGraph, graphs_of
+from .question_values import check_value, kept_value
+from .questions import AnsweringRun, AskedQuestion, questions_in
+
+if TYPE_CHECKING:
+    from IPython.core.interactiveshell import InteractiveShell
+
+ADD_ANALYST = f'lab.add_agent(hx.LLMAgent("analyst", model="{EXAMPLE}", python=True))'
+
+
+class Draft(NamedTuple):
+    """A question that is not in a run yet, with the values of its variables."""
+
+    spec: NodeSpec
+    values: Mapping[str, Any]
+
+
+def draft(
+    shell: InteractiveShell, connection: Connection, name: str, names: Sequence[str], text: str, agent: str | None
+) -> Draft:
+    """Return the question of a cell, or raise `Refused`. `names` are those in its brackets. This starts no run."""
+    _check_name(shell, name, names)
+    taker = _taker(connection, agent)
+    graph = live_graph_in(connection, shell)
+    nodes = {given: _node_named(shell.user_ns, graph, given) for given in names}
+    spec = question_task(name, text, taker, nodes)
+    values = {variable: shell.user_ns[variable] for variable in own_inputs(spec)}
+    for variable, value in values.items():
+        check_value(variable, value)
+    return Draft(spec, values)
+
+
+def submit(question: Draft, graph: LiveGraph, run: AnsweringRun) -> None:
+    """Propose a question to a live run, and put it in the variable of its name."""
+    spec = question.spec
+    graph.update()
+    _check_place(graph, spec)
+    keep = partial(kept_value, run._connection.shipping, graph.feed.state, spec.name)
+    inputs = {key: keep(variable, question.values[variable]) for variable, key in own_inputs(spec).items()}
+    questions_in(graph.shell).add(AskedQuestion(spec, inputs, run))
+    graph.update()
+
+
+def _check_name(shell: InteractiveShell, name: str, names: Sequence[str]) -> None:
+    rename = "give the question another name"
+    if name in names:
+        raise Refused(f"{name} names itself as an input", rule="question-name", fix=rename)
+    if hasattr(builtins, name):
+        raise Refused(f"the question would hide Python's builtin {name}", rule="question-name", fix=rename)
+    if name in shell.user_ns and not isinstance(shell.user_ns[name], AskedQuestion):
+        problem = f"{name} is a variable that holds no question, and would be overwritten"
+        raise Refused(problem, rule="question-name", fix=f"{rename}, or run `del {name}` first")
+    if questions_in(shell).is_in_other_cell(name):
+        fix = f"{rename}; if that cell is gone, run `del {name}` first"
+        raise Refused(f"another cell already asks a question named {name}", rule="question-name", fix=fix)
+
+
+def live_graph_in(connection: Connection, shell: InteractiveShell) -> LiveGraph | None:
+    """Return the graph of the lab's run that began to follow this notebook last."""
+    return next((graph for graph in reversed(graphs_of(connection)) if graph.shell is shell), None)
+
+
+def _taker(connection: Connection, wanted: str | None) -> str:
+    """Return the agent that gets the question."""
+    analysts = [agent.id for agent in connection.agents.values() if getattr(agent.run, "computes", False) is True]
+    if not analysts:
+        raise Refused("the lab has no agent that computes", rule="agent", fix=f"run this line first:\n{ADD_ANALYST}")
+    choices = " or ".join(f"--agent {analyst}" for analyst in analysts)
+    if wanted is None and len(analysts) > 1:
+        raise Refused(f"{listed(analysts)} compute", rule="agent", fix=f"choose one with {choices}")
+    if wanted is not None and wanted not in analysts:
+        problem = f"{wanted} has no python=True" if wanted in connection.agents else f"the lab has no agent {wanted}"
+        raise Refused(problem, rule="agent", fix=f"write {choices}")
+    return wanted or analysts[0]
+
+
+def _node_named(namespace: Mapping[str, Any], graph: LiveGraph | None, name: str) -> str | None:
+    """Return the node that a name in the brackets stands for; None if it is a variable with a value."""
+    value = namespace.get(name)
+    is_node = isinstance(value, Node | NodeSpec)
+    if name in namespace and not is_node:
+        return None
+    nodes = {} if graph is None else graph.feed.state.dag.nodes
+    if not is_node and name not in nodes and (graph is None or name not in graph.defined):
+        variables = [variable for variable in namespace if not variable.startswith("_")]
+        guesses = get_close_matches(name, [*variables, *nodes], n=1)
+        fix = f"did you mean {guesses[0]}?" if guesses else "run the cell that defines it first"
+        raise Refused(f"there is no variable or node {name}", rule="unknown-variable", fix=fix)
+    is_asked = isinstance(value, AskedQuestion) if is_node else name in nodes and is_question(nodes[name])
+    if not is_asked and (graph is None or graph.only_questions):
+        problem = f"{name} is a node, and the run has only the questions until you call lab.live()"
+        raise Refused(problem, rule="not-followed", fix="run `run = lab.live()` first, which runs all nodes")
+    return str(value.name) if isinstance(value, Node | NodeSpec) else name
+
+
+def _check_place(graph: LiveGraph, spec: NodeSpec) -> None:
+    """Raise `Refused` if the run's graph has no place for a question."""
+    name, state = spec.name, graph.feed.state
+    is_foreign = name in state.dag and divergence_of(state, name).given is None
+    is_defined = name in graph.defined and name not in graph.questions
+    if is_defined or (is_foreign and not is_question(state.dag.nodes[name])):
+        problem = f"run {graph.run_id} already has a node {name}"
+        raise Refused(problem, rule="question-name", fix="give the question another name")
+    upstreams = {given: node for given, node in spec.inputs.items() if node not in own_inputs(spec).values()}
+    below = {name, *state.dag.below(name)} if name in state.dag else {name}
+    for given, node in upstreams.items():
+        if node in below:
+            raise Refused(f"{name} cannot take {given}, which needs {name}", rule="cycle", fix=f"leave {given} out")
+        if list(upstreams.values()).count(node) > 1:
+            raise Refused(f"the node {node} is named twice", rule="question-input", fix=f"leave {given} out")
+        if node not in state.dag and node in graph.sync.waiting:
+            raise graph.why_missing(node)
+        if node not in state.dag and not (graph.sync.asked and node in graph.defined):
+            raise Refused(f"{given} is not in run {graph.run_id}", rule="not-in-graph", fix="run its cell first")

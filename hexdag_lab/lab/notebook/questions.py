@@ -1,0 +1,169 @@
+"""The questions that a notebook's cells have asked: `AskedQuestion`, and which cell has asked which."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import TYPE_CHECKING, Any, NoReturn, Protocol
+from weakref import WeakKeyDictionary
+
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.dag.asked import own_inputs
+from hexdag_lab.core.dag.followers import followers
+from hexdag_lab.core.dag.node import Node, NodeSpec
+from hexdag_lab.core.machine.history import revisions_of
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.value import ValueRef
+from hexdag_lab.lab.connection.connection import Connection
+from hexdag_lab.lab.kernel import deleted_cells
+from hexdag_lab.lab.results import awaited_result
+
+if TYPE_CHECKING:
+    from IPython.core.interactiveshell import ExecutionInfo, InteractiveShell
+
+
+class AnsweringRun(Protocol):
+    """What a question needs of its `Run`."""
+
+    id: str
+    _connection: Connection
+
+    def result(self, name: str, /) -> Any: ...
+
+    def explanation(self, node: str, /) -> str: ...
+
+
+class AskedQuestion(Node[..., Any]):
+    """The node that `%%ask` leaves in a variable. `result()` waits for its value, and `explanation()` for its words."""
+
+    def __init__(self, spec: NodeSpec, inputs: Mapping[str, ValueRef], run: AnsweringRun) -> None:
+        options = {field: getattr(spec, field) for field in ("name", "params", "agent", "inputs", "version")}
+        super().__init__(spec.fn, options)
+        self.__doc__ = type(self).__doc__
+        self._made = spec
+        self._inputs = inputs
+        self._run = run
+
+    def result(self, timeout: float | None = None) -> Any:
+        """Wait for the answer, and return its value for the data that the question's cell last took.
+
+        Args:
+            timeout: The maximum number of seconds to wait.
+
+        Raises:
+            RunFailed: If the question, or a node that it needs, has failed.
+            TimeoutError: After `timeout` seconds.
+        """
+        connection, run_id = self._run._connection, self._run.id
+        connection.check_open()
+        for follower in followers:
+            if follower.run_id == run_id and getattr(follower, "_connection", None) is connection:
+                return follower.result(self.name, timeout)
+        awaited_result(connection, run_id, self.name, timeout)
+        return self._run.result(self.name)
+
+    def explanation(self, timeout: float | None = None) -> str:
+        """Wait for the answer, and return its words. A `StaleWarning` says if they were written for earlier data.
+
+        Args:
+            timeout: The maximum number of seconds to wait.
+        """
+        self.result(timeout)
+        return self._run.explanation(self.name)
+
+    def __call__(self, *args: Any, **kwargs: Any) -> NoReturn:
+        fix = f"use {self.name}.result(); for other data, run its cell again, or press Take the code"
+        raise Refused(f"{self.name} is a question, not a function", rule="question", fix=fix)
+
+    def __repr__(self) -> str:
+        return f"<question {self.name}>"
+
+
+class Questions:
+    """The questions of one notebook, each for as long as its cell asks it. Use `questions_in`.
+
+    Attributes:
+        running: The id of the cell that runs now; None if the front end sends no ids.
+    """
+
+    def __init__(self, shell: InteractiveShell) -> None:
+        self._namespace = shell.user_ns
+        self._asked: dict[str, tuple[AskedQuestion, str | None]] = {}  # by name, with the id of the cell
+        self._renewed: set[str] = set()  # by the running cell
+        self.running: str | None = None
+
+    def cell_begins(self, cell_id: str | None, deleted: Iterable[str]) -> None:
+        self.running = cell_id
+        self._renewed = set()
+        for cell in deleted:
+            self._forget(cell)
+
+    def cell_ended(self, _: object) -> None:
+        if self.running is not None:
+            self._forget(self.running)
+
+    def _forget(self, cell: str) -> None:
+        self._asked = {name: pair for name, pair in self._asked.items() if pair[1] != cell or name in self._renewed}
+
+    def add(self, question: AskedQuestion) -> None:
+        """Note that the running cell asks a question, and put it in the variable of its name."""
+        self._asked = {**self._asked, question.name: (question, self.running)}
+        self._renewed.add(question.name)
+        self._namespace[question.name] = question
+
+    def is_in_other_cell(self, name: str) -> bool:
+        """Whether a cell besides the running one is known to ask a question of this name."""
+        question, cell = self._asked.get(name, (None, None))
+        return self.running is not None and cell not in (None, self.running) and self._namespace.get(name) is question
+
+    def of_run(self, connection: Connection, run_id: str) -> dict[str, AskedQuestion]:
+        """Return the questions that were asked in a run, and are still in their variables."""
+        questions = (question for name, (question, _) in self._asked.items() if self._namespace.get(name) is question)
+        return {one.name: one for one in questions if one._run.id == run_id and one._run._connection is connection}
+
+
+_questions: WeakKeyDictionary[InteractiveShell, Questions] = WeakKeyDictionary()
+
+
+def questions_in(shell: InteractiveShell) -> Questions:
+    """Return the questions of a notebook. From the first call on, they hear of each cell."""
+    return _questions.setdefault(shell, Questions(shell))
+
+
+def watch_cells(shell: InteractiveShell) -> None:
+    """Tell the notebook's questions of each cell from now on."""
+    questions = questions_in(shell)
+
+    def cell_begins(info: ExecutionInfo) -> None:
+        request = getattr(shell, "parent_header", None) or {}  # IPython 7 does not pass the id on
+        cell_id = getattr(info, "cell_id", None) or request.get("metadata", {}).get("cellId")
+        questions.cell_begins(cell_id, deleted_cells(shell))
+
+    if questions.cell_ended not in shell.events.callbacks["post_run_cell"]:
+        shell.events.register("pre_run_cell", cell_begins)
+        shell.events.register("post_run_cell", questions.cell_ended)
+
+
+def with_own_inputs(
+    state: RunState, inputs: Mapping[str, ValueRef], cells: Mapping[str, object]
+) -> dict[str, ValueRef]:
+    """Return the run's inputs with those of its questions. `cells` has what the notebook defines, by node.
+
+    A question that no cell defines keeps its inputs, since its cell may be yet to run."""
+    merged = dict(inputs)
+    for key in state.inputs:
+        node, dot, _ = key.partition(".")
+        if not dot or not _was_own_input(state, node, key):
+            continue
+        if node in cells:
+            merged.pop(key, None)  # it would also fill the parameter of a function that has taken the question's place
+        else:
+            merged[key] = state.inputs[key]
+    for question in cells.values():
+        if isinstance(question, AskedQuestion):
+            merged |= question._inputs
+    return merged
+
+
+def _was_own_input(state: RunState, node: str, key: str) -> bool:
+    specs = (revision.spec for revision in revisions_of(state, node))
+    return any(spec is not None and key in own_inputs(spec).values() for spec in specs)

@@ -1,0 +1,121 @@
+"""The magic `%%ask`: reads its line, and completes the names in it. `lab.notebook.asking` has the rules."""
+
+from __future__ import annotations
+
+import ast
+import re
+from typing import Any, NamedTuple
+
+from IPython.core.error import UsageError
+from IPython.core.magic import no_var_expand
+
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.dag.code.syntax import tree_or_none
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.lab.lab import Lab, connection_of, open_labs
+from hexdag_lab.lab.notebook import asking
+from hexdag_lab.lab.notebook.defining_file import this_notebook
+from hexdag_lab.lab.notebook.live_graph import REPEAT_AT_ONCE, LiveGraph
+from hexdag_lab.lab.notebook.own_run import own_run
+from hexdag_lab.lab.notebook.questions import watch_cells
+from hexdag_lab.lab.run import run_following
+
+from .question_cell import show_question
+
+EXAMPLE = "%%ask drop(sales, returns)"
+_AGENT = re.compile(r"""(?<!\S)--agent[\s=]+("[^"]+"|'[^']+'|[^\s"']+)""")
+
+
+class AskLine(NamedTuple):
+    """The first line of a question's cell. `names` are those in its brackets."""
+
+    name: str
+    names: list[str]
+    agent: str | None
+
+
+def parse_line(line: str) -> AskLine:
+    """Read what follows `%%ask`. Raises `UsageError`."""
+    agents = [agent.strip("\"'") for agent in _AGENT.findall(line)]
+    rest = _AGENT.sub("", line).strip()
+    if len(agents) > 1 or "--" in rest.partition("#")[0]:
+        raise UsageError(f"%%ask has one option, which takes one name: {EXAMPLE} --agent analyst")
+    tree = tree_or_none(rest)
+    match tree and tree.body:
+        case [ast.Expr(ast.Call(ast.Name(name), arguments, keywords))] if arguments or keywords:
+            names = [argument.id for argument in arguments if isinstance(argument, ast.Name)]
+        case [ast.Expr(ast.Name(name) | ast.Call(ast.Name(name)))]:
+            raise UsageError(f"%%ask: the agent gets only what you name in brackets, as in %%ask {name}(sales)")
+        case _:
+            raise UsageError(f"%%ask needs a name, and the data in brackets: {EXAMPLE}. The question goes below that")
+    if others := [ast.unparse(part) for part in (*arguments, *keywords) if not isinstance(part, ast.Name)]:
+        raise UsageError(f"%%ask: {others[0]} is not a name; assign it to a variable in a cell above, and name that")
+    if repeated := [given for given in names if names.count(given) > 1]:
+        raise UsageError(f"%%ask: {repeated[0]} is named twice; leave one out")
+    return AskLine(name, names, agents[0] if agents else None)
+
+
+def _lab_of(shell: Any) -> Lab:
+    """Return the lab that a question goes to: one that the notebook holds, if possible with a live run."""
+    labs = open_labs()
+    if not labs:
+        raise UsageError(f"%%ask: no lab is open; run these lines first:\nlab = hx.Lab()\n{asking.ADD_ANALYST}")
+    variables = [value for name, value in list(shell.user_ns.items()) if not name.startswith("_")]
+    labs = [lab for lab in labs if any(lab is value for value in variables)] or labs
+    labs = [lab for lab in labs if asking.live_graph_in(connection_of(lab), shell)] or labs
+    return labs[-1]
+
+
+def _start_run(lab: Lab, shell: Any) -> LiveGraph:
+    """Start or continue the run that `lab.live()` would return, and let it follow only the questions."""
+    connection = connection_of(lab)
+    run_id = own_run(connection, shell)
+    if run_id in {row.id for row in lab.runs()}:
+        lab.attach(run_id)
+    else:
+        lab._start(Dag.of(), this_notebook(), run_id=run_id, inputs=FrozenDict())
+    return LiveGraph(connection, run_id, repeat=REPEAT_AT_ONCE, take_over=False, inputs=None, only_questions=True)
+
+
+def register(shell: Any) -> None:
+    """Add `%%ask` to a notebook."""
+
+    @no_var_expand
+    def ask(line: str, cell: str) -> None:
+        """Ask an agent a question about your data.
+
+        Usage: %%ask NAME(INPUT, ...) [--agent AGENT]
+
+        The rest of the cell is the question. The inputs are variables, nodes or earlier questions, and the agent gets
+        nothing else. The cell does not wait: the words, the result and the code appear below it.
+
+        Example::
+
+            lab = hx.Lab()
+            lab.add_agent(hx.LLMAgent("analyst", model="provider:model", python=True))
+
+            %%ask drop(sales, returns)
+            Why did revenue fall in March? Draw a chart.
+
+        Afterwards drop.result() waits for the value, drop.explanation() gives the words, and the next question can
+        name drop. If several agents have python=True, choose one with --agent.
+
+        If you run the cell again with the same text and data, nothing runs, also after a restart. With new data, the
+        answer's code runs without a model. With a new text or other inputs, the agent is asked again.
+        """
+        asked = parse_line(line)
+        if not cell.strip():
+            raise UsageError("%%ask: the question is empty; write it in the lines below %%ask")
+        try:
+            lab = _lab_of(shell)
+            question = asking.draft(shell, connection_of(lab), asked.name, asked.names, cell.strip(), asked.agent)
+            graph = asking.live_graph_in(connection_of(lab), shell) or _start_run(lab, shell)
+            run = run_following(graph)
+            asking.submit(question, graph, run)
+        except HexdagError as error:
+            raise UsageError(f"%%ask: {error}") from None
+        show_question(run, asked.name)
+
+    watch_cells(shell)
+    shell.register_magic_function(ask, "cell", "ask")
