@@ -8,8 +8,7 @@ from difflib import get_close_matches
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from hexdag_connection.agents.model_config import EXAMPLE
-
+from hexdag_lab.agents.model_config import EXAMPLE
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.base.wording import listed
 from hexdag_lab.core.dag.asked import is_question, own_inputs, question_task
