@@ -55,6 +55,9 @@ class _NodeClasses(NamedTuple):
 
 
 _classes: ContextVar[_NodeClasses | None] = ContextVar("hexdag_lab_classes", default=None)
+_reads_only_data = ContextVar("hexdag_lab_reads_only_data", default=False)
+_DATA_PACKAGES = frozenset({"datetime", "decimal", "fractions", "numpy", "pandas", "polars", "pyarrow", "pytz", "uuid"})
+_DATA_TYPES = frozenset({"slice", "range", "complex", "bytearray", "Counter", "OrderedDict", "deque"})
 
 
 def dumps(value: Any) -> bytes:
@@ -68,6 +71,8 @@ def loads(data: bytes, buffers: Iterable[Any] = (), *, writable: bool = True) ->
     """The value of a pickle, with existing classes where possible. `buffers`: those that were left out.
 
     Without `writable`, arrays that were read-only stay so."""
+    if _reads_only_data.get():
+        return _DataUnpickler(io.BytesIO(data), buffers=buffers).load()
     of_code, earlier = _classes.get() or _NodeClasses({}, {})
     modules = {module for module, _ in of_code} - {"__main__"}  # a pickle may only name the classes of these
     if (held := sent_modules.current.get()) is not None and held.is_whole:
@@ -95,6 +100,26 @@ def made_of(classes: Classes) -> Iterator[None]:
         yield
     finally:
         _classes.reset(token)
+
+
+@contextmanager
+def only_data() -> Iterator[None]:
+    """While this is active, `loads` refuses all but plain values, tables and arrays, so that no user's class runs."""
+    token = _reads_only_data.set(True)
+    try:
+        yield
+    finally:
+        _reads_only_data.reset(token)
+
+
+class _DataUnpickler(pickle.Unpickler):
+    """This is no defence against a forged pickle: only its signature is."""
+
+    def find_class(self, module: str, name: str) -> Any:
+        is_data_type = module in ("builtins", "collections") and name in _DATA_TYPES
+        if not is_data_type and module.partition(".")[0] not in _DATA_PACKAGES:
+            raise pickle.UnpicklingError(f"{module}.{name} is no plain data")
+        return super().find_class(module, name)
 
 
 def class_id(cls: type) -> str:

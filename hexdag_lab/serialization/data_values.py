@@ -107,6 +107,17 @@ def _text_chunks(table: Any) -> Iterator[tuple[str, set[str]]]:
             yield str(name), {cell for cell in _as_list(rows[start : start + CHUNK]) if isinstance(cell, str)}
 
 
+def cell_chunks(table: Any) -> Iterator[tuple[str, list[Any]]]:
+    """Yield all cells of a table and of its index, a part of a column at a time, with the name of that column."""
+    columns = list(_named_columns(table))
+    if hasattr(table, "iloc"):
+        columns += [(name or "", table.index.get_level_values(level)) for level, name in enumerate(table.index.names)]
+    for name, column in columns:
+        rows = getattr(column, "iloc", column)
+        for start in range(0, len(column), CHUNK):
+            yield str(name), _as_list(rows[start : start + CHUNK])
+
+
 def _named_columns(table: Any) -> Iterable[tuple[Any, Any]]:
     """Return the columns with their names. Those of xarray may be lazy, and are left out."""
     kind: type = type(table)

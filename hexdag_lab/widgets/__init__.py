@@ -18,13 +18,14 @@ from .conversation import Conversation
 from .deciding import Approvals, RunPanel
 from .health import Health
 from .items import Items
-from .showing import Calls, NodeResult, VersionDiff, Waves
+from .showing import Calls, Findings, NodeResult, VersionDiff, Waves
 
 __all__ = [
     "Approvals",
     "Calls",
     "CellWaves",
     "Conversation",
+    "Findings",
     "Health",
     "History",
     "Items",

@@ -10,7 +10,7 @@ from hexdag_lab.core.dag.node import Node, NodeSpec, name_of
 from hexdag_lab.lab import Run
 from hexdag_lab.views.model.messages import GoMessage
 from hexdag_lab.views.render.svg import run_svg
-from hexdag_lab.views.session.run_parts import CallsPart, DiffPart, NodeResultPart, WavesPart
+from hexdag_lab.views.session.run_parts import CallsPart, DiffPart, FindingsPart, NodeResultPart, WavesPart
 from hexdag_lab.views.session.updates import OpenScreen
 from hexdag_lab.views.session.workbench import SendToPage
 
@@ -103,6 +103,23 @@ class Calls(RunComponent):
 
     def _asked(self) -> GoMessage:
         return {"t": "go", "node": self.node or ""}
+
+
+class Findings(RunComponent):
+    """What a run's tasks have found: the final answer, people's noes, and each task's result, with a search.
+
+    Args:
+        run: The run to show. Its tasks may come later.
+        **params: Panel's parameters.
+
+    Example:
+        >>> pn.Column(widgets.Findings(run), widgets.Approvals(lab, by="dana"))
+    """
+
+    _constants: ClassVar = {"kind": "Findings"}
+
+    def _open(self, send: SendToPage, *, served: bool) -> OpenScreen:
+        return FindingsPart(self._lab, self._run(), send)
 
 
 def _name_or_reference(node: Any) -> Any:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 import hexdag_lab as hx
+from hexdag_lab.views.session.updates import KEYED_PARTS
 from hexdag_lab.views.session.user_session import Identity
 from hexdag_lab.views.session.workbench import PageAddress, Workbench
 from tests.runtime.kit import until
@@ -47,7 +48,12 @@ class Screen:
 
     def _take(self, message: dict[str, Any]) -> None:
         if message["t"] == "show":
-            self.parts |= message["parts"]
+            keyed = {
+                name: {key: entry for key, entry in (self.parts.get(name, {}) | entries).items() if entry is not None}
+                for name, entries in message["parts"].items()
+                if name in KEYED_PARTS
+            }
+            self.parts |= message["parts"] | keyed
         elif message["t"] == "conversation":
             self._conversations[message["key"]].take(message)
         elif message["t"] == "done":

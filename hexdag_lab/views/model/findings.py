@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import islice, takewhile
-from typing import NamedTuple, TypedDict
+from typing import NamedTuple
 
 from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.speedups import last_answer, last_answer_to_all
@@ -17,6 +17,7 @@ from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.core.votes.ballot import BY_EDIT, Ballot, Choice
 
+from .findings_data import PersonDecision as PersonDecision
 from .tool_calls import shown_to
 from .wording import clean
 
@@ -39,28 +40,15 @@ class TaskGroup(NamedTuple):
     nodes: tuple[str, ...]
 
 
-class PersonDecision(TypedDict):
-    """A person's vote, in the parts of a sentence: marie rejected `publish` in Edition Dutch: "Old prices"."""
-
-    proposal: str
-    at: float
-    by: str
-    verb: str
-    is_no: bool  #: also for a request for changes, an edit and a corrected call
-    tool: str  #: empty unless the vote was on a call
-    subject: str  #: the proposal's title; for a call, that of its node
-    reason: str
-
-
 def has_tasks(state: RunState) -> bool:
-    return bool(_all_groups(state))
+    return bool(all_groups(state))
 
 
 def task_groups(state: RunState) -> list[TaskGroup]:
     """Return the tasks that are not in the final answer, later waves first."""
     final = set(final_nodes(state.dag))
     groups = []
-    for group in _all_groups(state):
+    for group in all_groups(state):
         if not final.isdisjoint(group.nodes):
             group = group._replace(nodes=tuple(name for name in group.nodes if name not in final))
         if group.nodes:
@@ -68,7 +56,8 @@ def task_groups(state: RunState) -> list[TaskGroup]:
     return groups
 
 
-def _all_groups(state: RunState) -> list[TaskGroup]:
+def all_groups(state: RunState) -> list[TaskGroup]:
+    """Return all tasks, later waves first. A queue has none."""
     return [] if state.queue is not None else _groups_of(state.dag, state.seats)
 
 
@@ -116,6 +105,12 @@ def shared_start(titles: Sequence[str]) -> str:
 def is_hidden(dag: Dag, name: str) -> bool:
     """Whether a node, or one above it, has `preview=False`, so that its calls and errors may quote hidden data."""
     return name in dag and any(dag.nodes[each].hides_result for each in (name, *dag.above(name)))
+
+
+def hidden_nodes(dag: Dag) -> set[str]:
+    """Return the nodes with `preview=False`, and the agents' nodes below them, which may quote what they have read."""
+    hidden = {name for name, spec in dag.nodes.items() if spec.hides_result}
+    return hidden | {name for name in dag.below(*hidden) if dag.nodes[name].agent is not None}
 
 
 def decisions_of_people(state: RunState, viewer: str | None = None) -> list[PersonDecision]:

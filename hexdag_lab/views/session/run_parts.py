@@ -21,7 +21,7 @@ from .conversations import Conversations
 from .item_pages import checked_query
 from .lab_pages import LabPages
 from .run_screen import RunScreen
-from .updates import Updates
+from .updates import Updates, take_changes
 from .user_session import UserSession
 from .workbench import SendToPage
 
@@ -90,7 +90,7 @@ class RunPart(ABC):
             run = self._reopen()
             with suppress(HexdagError):  # a closed lab still shows what it has in memory
                 self._lab.open_run(run.id)
-            self._screen = RunScreen(run, "", self._send)
+            self._screen = RunScreen(run, "", self._send, look_again=self.updates.look_again)
             self.updates.follow(run.feed)
 
     def _greet(self, request: GraphRequest) -> None:
@@ -113,9 +113,7 @@ class RunPart(ABC):
             parts.update(self._parts(screen))
         except HexdagError as error:
             parts["notice"] = str(error)
-        new = {name: data for name, data in parts.items() if name not in self._shown or self._shown[name] != data}
-        if new:
-            self._shown |= new
+        if new := take_changes(self._shown, parts):
             self._send({"t": "show", "parts": cast(ShownParts, without_known(new, self._diffs))})
 
 
@@ -155,6 +153,16 @@ class CallsPart(RunPart):
         if screen.node and screen.node not in state.nodes:
             parts["notice"] = no_such_node(state, screen.node)
         return parts
+
+
+class FindingsPart(RunPart):
+    """The tab Findings. The run's tasks may still be to come."""
+
+    needs_dry_run_note = True
+
+    def _parts(self, screen: RunScreen) -> ShownParts:
+        screen.findings.ask(self._asked.get("findings") or {})
+        return screen.findings.parts(screen.run.view)
 
 
 class DiffPart(RunPart):

@@ -6,8 +6,8 @@ import logging
 import threading
 import time
 from collections import deque
-from collections.abc import Callable
-from typing import Protocol
+from collections.abc import Callable, Mapping
+from typing import Any, Protocol
 
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.runtime.publish.feed import Feed
@@ -18,10 +18,23 @@ SHORTEST_PAUSE = 0.002  #: seconds between two updates, so that other threads ca
 TEXT_INTERVAL = 0.2  #: seconds between two updates of the text
 REFRESH_INTERVAL = 2.0  #: seconds between two looks at the lab
 TEXT_SHARE = 0.25  #: the part of its time that a screen may spend on text
+#: Of these parts, only the changed entries are sent, with null for a removed one. See static/findings/keyed_parts.ts.
+KEYED_PARTS = ("findings_rows", "open_findings")
 _NEVER = float("inf")
 _log = logging.getLogger(__name__)
 
 Work = Callable[[], None]
+
+
+def take_changes(shown: dict[str, Any], parts: Mapping[str, Any]) -> dict[str, Any]:
+    """Return what a page lacks of `parts`, and note in `shown` that it has them."""
+    changes = {name: data for name, data in parts.items() if name not in shown or shown[name] != data}
+    earlier = {name: shown.get(name, {}) for name in KEYED_PARTS if name in changes}
+    shown |= changes
+    for name, entries in earlier.items():
+        removed = dict.fromkeys(entries.keys() - parts[name].keys())
+        changes[name] = removed | {key: entry for key, entry in parts[name].items() if entries.get(key) != entry}
+    return changes
 
 
 class PageClosed(Exception):
@@ -101,6 +114,10 @@ class Updates:
         listening, self._listening = self._listening, []
         for end in listening:
             end()
+
+    def look_again(self) -> None:
+        """Update the screen soon, although its run has not changed. Call it on any thread."""
+        self._heard()
 
     def _heard(self, _: object = None) -> None:
         self._changed = True

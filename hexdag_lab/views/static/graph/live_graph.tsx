@@ -28,11 +28,14 @@ type Props = {
   fits?: boolean;
   /** Whether the page can show the nodes of a stack together. */
   groups?: boolean;
+  /** Whether nobody has looked at it yet. It is then not asked for, since it grows with the run. */
+  isDeferred?: boolean;
 };
 
-export function Graph({ bench, node, proposal = "", onProposal, onClashes, fits, groups = true }: Props) {
+export function Graph(props: Props) {
+  const { bench, node, proposal = "", onProposal, onClashes, fits, groups = true, isDeferred = false } = props;
   const [clashing, setClashing] = useState("");
-  const scene = useScene(bench, clashing);
+  const scene = useScene(bench, clashing, isDeferred);
   const [query, setQuery] = useState<string>();
   const searching = useRef<ReturnType<typeof setTimeout>>();
   const showProposal = (id: string) => scene?.picture.clashes.some((head) => head.proposal === id) && setClashing(id);
@@ -46,12 +49,14 @@ export function Graph({ bench, node, proposal = "", onProposal, onClashes, fits,
     searching.current = setTimeout(() => bench.go({ search: text ?? "" }), SEARCH_AFTER);
   };
   bench.svg = () => bench.say({ t: "graph", as_svg: true });
-  if (!scene) return <div class="boxes" />;
   bench.find = (text) => {
     onQuery(text);
+    if (!scene) return;
     const [first, ...others] = find(scene, text) ?? [];
     if (first !== undefined && !others.length) onNode(scene.name(first));
   };
+  useEffect(() => void (query && bench.find?.(query)), [Boolean(scene)]); // a search may come before the graph
+  if (!scene) return <div class="boxes" />;
   const onStack = (stack: Chip) => {
     bench.groupName = stack.label;
     bench.go({ group: stack.nodes.map(scene.name), node: "" });
@@ -71,7 +76,7 @@ export function Graph({ bench, node, proposal = "", onProposal, onClashes, fits,
 }
 
 /** Asks for the graph, and again after a gap in the numbers of the messages. `proposal` is drawn even if it clashes. */
-function useScene(bench: GraphBench, proposal: string): Scene | undefined {
+function useScene(bench: GraphBench, proposal: string, isDeferred: boolean): Scene | undefined {
   const [scene, setScene] = useState<Scene>();
   useLayoutEffect(() => {
     let current: Scene | undefined;
@@ -89,8 +94,8 @@ function useScene(bench: GraphBench, proposal: string): Scene | undefined {
       else if (message.t === "svg") download(new Blob([message.svg], { type: "image/svg+xml" }), message.name);
     };
     bench.graph = [receive];
-    ask();
+    if (!isDeferred) ask();
     return () => void (bench.graph = []);
-  }, [proposal]);
+  }, [proposal, isDeferred]);
   return scene;
 }

@@ -5,6 +5,7 @@ import { html, render as paint } from "htm/preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { CompareFile } from "../file/compare.tsx";
 import { FilePage } from "../file/page.tsx";
+import { withChanges } from "../findings/keyed_parts.ts";
 import { Graph } from "../graph/live_graph.tsx";
 import { LiveHealth } from "../health/health.tsx";
 import { WithConversations } from "../conversation/provider.tsx";
@@ -81,7 +82,7 @@ class Bench {
     message = message.t ? message : message.data; // Panel wraps it
     if (message.t === "show") {
       restoreSources(this.sources, message.parts);
-      this.parts = { ...this.parts, ...message.parts };
+      this.parts = withChanges(this.parts, message.parts);
       this.changed();
     } else if (message.t === "there") {
       this.greet();

@@ -1,0 +1,107 @@
+"""The rows of the tab Findings: a line for each task, and one for each group of like tasks."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from hexdag_lab.core.base.wording import listed, natural
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.machine.explain.outdated import outdated
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.steps.announced import is_decided
+from hexdag_lab.core.runs.run import NodeState
+from hexdag_lab.runtime.publish.run_view import RunView
+
+from .boxes.grouping import MIN_STACK, MIN_TASK_STACK
+from .finding import finding_line
+from .findings import TaskGroup, final_nodes, group_title, hidden_nodes, node_title, shared_start
+from .findings_data import FindingsRow
+
+MAX_NAMED = 6  #: tasks in the line of their group
+MAX_AWAITED = 2  #: nodes in the line of one that waits for them
+#: A group shows the task that comes first here.
+_URGENCY = (NodeState.FAILED, NodeState.RUNNING, NodeState.SUSPENDED, NodeState.BLOCKED, NodeState.READY)
+
+
+class TaskRows:
+    """The order of the rows in one version. As in the graph, a few tasks with unlike titles each keep their own."""
+
+    def __init__(self, dag: Dag, groups: Sequence[TaskGroup]) -> None:
+        self.final = final_nodes(dag) if groups else []
+        self.groups: list[Sequence[str]] = []
+        self.labels: dict[str, tuple[str, str]] = {}  # by a group's first node: its title, and its tasks in a line
+        for group in groups:
+            self._add(dag, [name for name in group.nodes if name not in self.final])
+        tasks = [name for nodes in self.groups for name in nodes]
+        self.count = len(tasks)
+        hidden = hidden_nodes(dag)
+        self.searched = [name for name in (*self.final, *tasks) if name not in hidden]
+
+    def _add(self, dag: Dag, nodes: list[str]) -> None:
+        titles = [node_title(dag, name) for name in nodes]
+        start = shared_start(titles)
+        if len(nodes) < (MIN_STACK if start else MIN_TASK_STACK):
+            self.groups += [[name] for name in nodes]
+            return
+        self.groups.append(nodes)
+        endings = [title.removeprefix(start).strip() or title for title in titles]
+        self.labels[nodes[0]] = group_title(dag, nodes), listed(endings, most=MAX_NAMED)
+
+
+def task_row(view: RunView, name: str) -> FindingsRow:
+    record = view.state.nodes[name]
+    awaits_decision = _awaits_decision(view.state, name)
+    began = record.began if record.state is NodeState.RUNNING and not awaits_decision else None
+    row: FindingsRow = {**finding_line(view, name), "began": began, "awaits_decision": awaits_decision}
+    if record.state is NodeState.WAITING and record.unmet:
+        row["text"] = f"Begins after {_unfinished_above(view.state, name)}"
+    return row
+
+
+def _unfinished_above(state: RunState, name: str) -> str:
+    names = sorted((up for up in state.dag.dependencies(name) if not state.nodes[up].passed), key=natural)
+    titles = [node_title(state.dag, up) for up in names[:MAX_AWAITED]]
+    others = [f"{len(names) - MAX_AWAITED:,} more"] if len(names) > MAX_AWAITED else []
+    return listed([*titles, *others])
+
+
+def group_row(view: RunView, rows: TaskRows, nodes: Sequence[str]) -> FindingsRow:
+    """Return the line of a group: the names of its tasks, or the one that most needs a look."""
+    state = view.state
+    title, names = rows.labels[nodes[0]]
+    unfinished = [name for name in nodes if state.nodes[name].state is not NodeState.SUCCEEDED]
+    stale = len(outdated(state).keys() & nodes)
+    row: FindingsRow = {
+        "node": "",
+        "title": title,
+        "agent": state.dag.nodes[nodes[0]].agent or "",
+        "state": "done",
+        "text": names,
+        "mark": f"{stale:,} stale" if stale else "",
+        "began": None,
+        "awaits_decision": False,
+    }
+    if not unfinished:
+        return row
+    lead = task_row(view, min(unfinished, key=lambda name: _urgency(state, name)))
+    held = sum(_awaits_decision(state, name) for name in unfinished)
+    failed = sum(state.nodes[name].state is NodeState.FAILED for name in unfinished)
+    counts = {"done": len(nodes) - len(unfinished), "failed": failed, "waiting for a decision": held}
+    pieces = [f"{count:,} {word}" for word, count in counts.items() if count]
+    if not lead["awaits_decision"]:
+        pieces.append(f"{lead['title']}: {lead['text']}")
+    row["text"] = "Each waits for a decision" if held == len(nodes) else " · ".join(pieces)
+    row["state"], row["awaits_decision"] = lead["state"], lead["awaits_decision"]
+    return row
+
+
+def _urgency(state: RunState, name: str) -> int:
+    node_state = NodeState.SUSPENDED if _awaits_decision(state, name) else state.nodes[name].state
+    return _URGENCY.index(node_state) if node_state in _URGENCY else len(_URGENCY)
+
+
+def _awaits_decision(state: RunState, name: str) -> bool:
+    record = state.nodes[name]
+    if record.state is NodeState.SUSPENDED and record.waits_for:
+        return True
+    return record.is_under_way and any(not is_decided(state, step.request) for step in state.steps.waiting_in(name))

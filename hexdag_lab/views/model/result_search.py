@@ -1,0 +1,121 @@
+"""Finds a text anywhere in a result, whatever its case, but never inside a secret.
+
+All work is done in small pieces, because one long call of a regular expression would hold up every other thread.
+"""
+
+from __future__ import annotations
+
+import re
+from bisect import bisect_left, bisect_right
+from collections.abc import Iterable, Iterator
+from typing import Any
+from unicodedata import normalize
+
+from hexdag_lab.core.base.data_secrets import masked_argv, masked_field
+from hexdag_lab.core.base.field_types import encodable
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.serialization.data_values import CHUNK, cell_chunks, is_table
+from hexdag_lab.serialization.masks import MAX_SECRET
+from hexdag_lab.serialization.picture import Picture
+from hexdag_lab.support.environment_secrets import environment_secrets
+
+PIECE = 50_000  #: characters that are searched at once
+BEFORE, AFTER = 50, 110  #: characters around a match
+_MARKDOWN = re.compile(r"^#{1,6} |^[-*] |^[-:| ]{5,}$|^\| | \|$|\*\*|`", re.MULTILINE)
+_CONTAINERS = (dict, list, tuple, set, frozenset)
+
+Snippet = tuple[str, str, str]
+
+
+def fold(text: str) -> str:
+    """Return a text in the form in which it is compared. Turkish has a dotted and a dotless i, each in both cases."""
+    return normalize("NFKC", text).casefold().replace("i\u0307", "i").replace("\u0131", "i")
+
+
+def as_line(text: str) -> str:
+    """Return a text as it reads: in one line, and without the signs of Markdown."""
+    return " ".join(_MARKDOWN.sub("", text).replace(" | ", " · ").split())
+
+
+def search_value(value: Any, wanted: str) -> Iterator[Snippet | None]:
+    """Yield the matches of a folded text, and None after each piece without one, so that the caller can give up."""
+    for name, cells in _fields(value):
+        texts = [str(cell) for cell in cells]
+        is_short = sum(map(len, texts)) <= 10 * PIECE
+        if not is_short or wanted in fold(as_line("\n".join(texts))):  # far quicker than a look at each
+            for text in texts:
+                yield from _search_text(name, text, wanted)
+        yield None
+
+
+def _fields(value: Any) -> Iterator[tuple[str, list[Any]]]:
+    """Yield all simple values in batches, each with the name of its field or column, by which a secret is known."""
+    todo: list[tuple[str, Any]] = [("", [value])]
+    seen: dict[int, Any] = {}  # a list may contain itself
+    while todo:
+        name, container = todo.pop()
+        if id(container) in seen:
+            continue
+        seen[id(container)] = container
+        for field, cells in _batches(name, container):
+            inner = [cell for cell in cells if _is_container(cell)]
+            todo += [(field, cell) for cell in reversed(inner)]
+            yield field, [cell for cell in cells if _is_text(cell)]
+
+
+def _batches(name: str, container: Any) -> Iterable[tuple[str, list[Any]]]:
+    if isinstance(container, dict):
+        yield from ((str(key), [cell]) for key, cell in container.items())
+        yield from _batches("", list(container))
+    elif isinstance(container, _CONTAINERS):
+        cells = list(container)
+        yield from ((name, masked_argv(cells[start : start + CHUNK])) for start in range(0, len(cells), CHUNK))
+    else:
+        for column, cells in cell_chunks(container):
+            yield column or name, cells
+            yield "", [column]
+
+
+def _is_container(value: Any) -> bool:
+    return not isinstance(value, str | int | float) and (isinstance(value, _CONTAINERS) or is_table(value))
+
+
+def _is_text(value: Any) -> bool:
+    return value is not None and not isinstance(value, bytes | bytearray | Picture) and not _is_container(value)
+
+
+def _search_text(name: str, text: str, wanted: str) -> Iterator[Snippet | None]:
+    """Each piece has margins, so that a secret at its edge is recognised. Half of each is dropped after masking."""
+    for position in range(0, len(text), PIECE):
+        start, end = max(0, position - 2 * MAX_SECRET), position + PIECE + 2 * MAX_SECRET
+        if wanted not in fold(as_line(text[start:end])):
+            yield None
+            continue
+        piece = masked_field(name, text[start:end], environment_secrets())
+        piece = piece[MAX_SECRET if start else 0 : -MAX_SECRET if end < len(text) else None]
+        yield _snippet(name, as_line(piece), wanted)
+
+
+def _snippet(name: str, line: str, wanted: str) -> Snippet | None:
+    position = fold(line).find(wanted)
+    if position < 0:
+        return None
+
+    def folded_length(length: int) -> int:  # folding changes lengths: "ß" becomes "ss"
+        return len(fold(line[:length]))
+
+    lengths = range(len(line) + 1)
+    start = bisect_right(lengths, position, key=folded_length) - 1
+    end = bisect_left(lengths, position + len(wanted), key=folded_length)
+    before, after = line[:start], line[end:]
+    if len(before) > BEFORE:
+        before = "… " + before[-BEFORE:].split(" ", 1)[-1]
+    if len(after) > AFTER:
+        after = after[:AFTER].rsplit(" ", 1)[0] + " …"
+    if name:
+        before = f"{masked_field('', name, environment_secrets())[:BEFORE]}: {before}"
+    return _shown(before), _shown(line[start:end]), _shown(after)
+
+
+def _shown(text: str) -> str:
+    return safe_line(encodable(text))

@@ -1,0 +1,116 @@
+"""`ResultSearch`: searches the whole results of a run's tasks, in a thread of its own, so that the screen goes on."""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Callable, Iterator, Sequence
+from typing import Any, NamedTuple
+
+from hexdag_lab.core.machine.explain.answers import answer_of_node
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.run import NodeState
+from hexdag_lab.pickling.pickler import only_data
+from hexdag_lab.runtime.publish.item_changes import MAX_BYTES
+from hexdag_lab.runtime.publish.run_view import RunView, hides_result
+from hexdag_lab.views.model.findings import node_title
+from hexdag_lab.views.model.findings_data import FindingsSearch, SearchHit
+from hexdag_lab.views.model.result_parts import parts_of_preview
+from hexdag_lab.views.model.result_search import Snippet, as_line, fold, search_value
+
+SHARE = 0.005  #: seconds of searching, after which the controller and the screens get their turn
+
+
+class _Outcome(NamedTuple):
+    source: object  #: what was searched
+    snippet: Snippet | None = None
+    is_partial: bool = False
+
+
+class ResultSearch:
+    """One search. It follows the run, and reads each result once. `look_again` is called when there is more to show."""
+
+    def __init__(self, text: str, look_again: Callable[[], None]) -> None:
+        self.text = text
+        self._wanted = fold(as_line(text))
+        self._look_again = look_again
+        self._outcomes: dict[str, _Outcome] = {}
+        self._is_searching = self._is_stopped = False
+
+    def stop(self) -> None:
+        self._is_stopped = True
+
+    def data(self, view: RunView, nodes: Sequence[str], most: int) -> FindingsSearch:
+        """Return the first hits in the order of `nodes`, and begin to search the results that are new."""
+        state = view.state
+        results = [name for name in nodes if state.nodes[name].state is NodeState.SUCCEEDED]
+        outcomes = {name: self._outcome(state, name) for name in results} if self._wanted else {}
+        unread = [name for name, outcome in outcomes.items() if outcome is None]
+        if unread and not self._is_searching:
+            self._is_searching = True
+            threading.Thread(target=self._search_all, args=(view, unread), name="hexdag-search", daemon=True).start()
+        snippets = [(name, outcome.snippet) for name, outcome in outcomes.items() if outcome and outcome.snippet]
+        return {
+            "text": self.text,
+            "results": len(results),
+            "found": len(snippets),
+            "hits": [_hit(state, name, snippet) for name, snippet in snippets[:most]],
+            "partly": sum(outcome.is_partial for outcome in outcomes.values() if outcome),
+            "is_done": not unread,
+        }
+
+    def _outcome(self, state: RunState, name: str) -> _Outcome | None:
+        outcome = self._outcomes.get(name)
+        return outcome if outcome is not None and outcome.source == _source(state, name) else None
+
+    def _search_all(self, view: RunView, names: Sequence[str]) -> None:
+        try:
+            for name in names:
+                if not self._is_stopped:
+                    self._outcomes[name] = self._search(view, name)
+                    self._look_again()
+        finally:
+            self._is_searching = False
+            self._look_again()
+
+    def _search(self, view: RunView, name: str) -> _Outcome:
+        source = _source(view.state, name)
+        pause_due = time.monotonic() + SHARE
+        try:
+            for value in _values(view, name):
+                for snippet in search_value(value, self._wanted):
+                    if snippet is not None or self._is_stopped:
+                        return _Outcome(source, snippet)
+                    if time.monotonic() > pause_due:
+                        time.sleep(SHARE / 5)
+                        pause_due = time.monotonic() + SHARE
+        except Exception:  # it is too large, gone or no plain data, or a library fails on its table
+            return _Outcome(source, is_partial=True)
+        return _Outcome(source)
+
+
+def _source(state: RunState, name: str) -> object:
+    record = state.nodes[name]
+    return record.fence, record.result, record.preview, state.dag.nodes[name].answer
+
+
+def _values(view: RunView, name: str) -> Iterator[Any]:
+    """Yield the words, the result as it is shown, and then all of it."""
+    if (answer := answer_of_node(view.state, name)) is not None:
+        yield answer.words
+    for part in parts_of_preview(view.result_preview(name)):
+        if "table" in part:
+            yield [" · ".join(row) for row in part["table"]["rows"]]
+        elif part["kind"] in ("markdown", "text", "number"):
+            yield part["text"]
+    result = view.state.nodes[name].result
+    if result is None or result.size > MAX_BYTES or hides_result(view, name):  # `preview=` may leave things out
+        raise PermissionError(f"the whole result of {name} is not for screens")
+    with only_data():
+        value = view.result(name)
+    yield value
+
+
+def _hit(state: RunState, name: str, snippet: Snippet) -> SearchHit:
+    agent = state.dag.nodes[name].agent or ""
+    return {"node": name, "title": node_title(state.dag, name), "agent": agent, "snippet": snippet}
