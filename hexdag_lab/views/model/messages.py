@@ -15,6 +15,7 @@ from .conversation_data import ComparedCaseData, ConversationAsked, Conversation
 from .discussion_data import DiscussionData
 from .file_data import FileHistoryData, FilePageData, FileWavesData, RestoredData
 from .finding_data import NodeFinding
+from .findings_data import FindingsPage, FindingsQuery, FindingsRow, FindingsSearch, ListedDecisions
 from .health_data import HealthPage
 from .item_data import ItemQuery, ItemsCsv, ItemTablePage, OpenedItem, TrialData
 from .page_data import AgentsPage, DraftsPage, MemberData, NoRunYet, RunsPage, StepChoices, WorkersPage
@@ -61,6 +62,7 @@ class GoMessage(TypedDict):
     health: NotRequired[Literal["", "figures", "cases"]]  # how much is shown of a queue's health; empty for nothing
     calls: NotRequired[tuple[str, int, str, bool]]  # the name of a list, and the fields of `CallsAsked`
     conversation: NotRequired[ConversationAsked]  # that of a widget
+    findings: NotRequired[FindingsQuery | None]  # null while another tab is open
     pane: NotRequired[str]
     search: NotRequired[str]
     past: NotRequired[float | None]
@@ -594,6 +596,11 @@ class ShownParts(TypedDict, total=False):
     finding: NodeFinding | None  # of the one node that a screen is about
     discussion: DiscussionData | None
     final_results: list[dict[str, Any]]
+    findings: FindingsPage | None
+    findings_rows: dict[str, FindingsRow | None]  # this and the next are sent by entry: see `KEYED_PARTS`
+    open_findings: dict[str, NodeFinding | None]
+    findings_decisions: ListedDecisions
+    findings_search: FindingsSearch
     item_table: ItemTablePage | None
     opened_item: OpenedItem | None
     items_csv: ItemsCsv | None

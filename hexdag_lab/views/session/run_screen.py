@@ -28,6 +28,7 @@ from hexdag_lab.views.model.changed_rows import add_row_texts
 from hexdag_lab.views.model.decision import calls_decision, decided, decision, expired
 from hexdag_lab.views.model.discussion import Thread
 from hexdag_lab.views.model.final_results import final_results
+from hexdag_lab.views.model.findings import has_tasks
 from hexdag_lab.views.model.graph import Stream
 from hexdag_lab.views.model.health import health_page
 from hexdag_lab.views.model.item_data import ItemQuery
@@ -46,6 +47,7 @@ from .call_lists import CallLists
 from .card_trials import CardTrials
 from .case_pages import CasePages
 from .expired import Renewals
+from .findings_tab import FindingsTab
 from .item_pages import ItemPages
 from .item_previews import ItemPreviews
 
@@ -55,12 +57,15 @@ LARGE = 10_000  #: nodes; the graph of a larger run is sent after its page has l
 FIRST_ESTIMATE = 5.0  #: seconds until the remaining time of a large run is estimated
 ESTIMATE_REUSE = 20  #: an estimate that took 0.1 s is shown for 20 times as long
 PANES = ("Timeline", "Log", "Results", "History")
+FINDINGS = "Findings"
 
 
 class RunScreen:
     """One run. `send(message)` gets the messages of the graph, `parts()` returns everything else."""
 
-    def __init__(self, run: Run, viewer: str, send: Callable[[Any], None]) -> None:
+    def __init__(
+        self, run: Run, viewer: str, send: Callable[[Any], None], *, look_again: Callable[[], None] = lambda: None
+    ) -> None:
         self.run, self._viewer, self._send = run, viewer, send
         self._replay, self._stream, self._spans = Replay(run.feed), Stream(), Spans()
         self._read: LayeredMap[NodeRecord] = LayeredMap({})  # the nodes whose metrics are in `_found`
@@ -86,6 +91,8 @@ class RunScreen:
         self._item_previews = ItemPreviews()
         self._trials = CardTrials(viewer)
         self.calls = CallLists()
+        self.findings = FindingsTab(viewer, look_again)
+        self._has_sent_graph = False
 
     @property
     def is_large(self) -> bool:
@@ -104,6 +111,7 @@ class RunScreen:
         if request and request.get("as_svg"):
             self._send(SvgMessage(t="svg", name=f"{state.run}-v{state.version}.svg", svg=run_svg(state)))
             return
+        self._has_sent_graph = True
         self._labels = {}
         self._call_labels = {}
         self._stale = []
@@ -139,7 +147,7 @@ class RunScreen:
                 if message["t"] == "graph":
                     self._call_labels = {}
         found = self._metrics(view, state)
-        if whole:
+        if whole and (self._has_sent_graph or not self.findings.is_open):
             self._label(run_panel.labels(state, found), list(outdated(state)), box_labels(state))
         if self.node not in state.nodes:
             self.node = ""
@@ -148,6 +156,7 @@ class RunScreen:
         head["time"] = [latest.versions[0].at, latest.at] if latest.started else [0, 0]
         head["versions"] = [{"number": v.number, "at": v.at} for v in self.run.feed.state.versions]  # later ones, too
         head["past"] = None if moment.live else state.at
+        head["has_tasks"], head["has_rested"] = has_tasks(latest), latest.resting  # also at a past moment
         if not whole:
             return {"run": head, **self.health_parts(self.run.view)}  # other pages have no slider to go back
         questions = asked(state, self._viewer) if moment.live else []
@@ -157,7 +166,8 @@ class RunScreen:
         return {
             "run": head, "questions": questions, "members": members(state, self._viewer),
             "discussion": self._thread.data(state),
-            "decisions": decisions, "final_results": final_results(view),
+            "decisions": decisions, "final_results": [] if head["has_tasks"] else final_results(view),
+            **self.findings.parts(view),
             "node": node_panel(view, self.node, found, moment.lines_of(self.node)) if self.node else None,
             "more": self._more(moment, view), "group": group_panel(view, self.group, found) if self.group else None,
             "pane": self._pane(moment, view, found), **self._calls(moment, view),
@@ -295,6 +305,8 @@ class RunScreen:
         if moment.state.queue is not None and self.pane == "Timeline":  # stages have no attempts to draw
             self.pane = "Log"
         state, pane, search = moment.state, {"name": self.pane}, run_panel.text_of(self.search)
+        if self.pane == FINDINGS:  # that tab has its own parts
+            return pane
         if self.pane == "Log":
             return pane | {"lines": run_panel.log(moment.lines, search)}
         if self.pane == "Results":

@@ -21,6 +21,7 @@ from hexdag_lab.lab.lab import study_ids
 from hexdag_lab.lab.run import reopener
 from hexdag_lab.lab.run_index import GOING_ON, RunRow
 from hexdag_lab.support.judge_registry import has_judge, load_part
+from hexdag_lab.views.model.findings import has_tasks
 from hexdag_lab.views.model.messages import (
     DoMessage,
     GoMessage,
@@ -39,8 +40,8 @@ from .lab_pages import LabPages, is_of_file
 from .own_changes import step_choices
 from .reports import report_or_error
 from .review_pages import ReviewPages
-from .run_screen import PANES, RunScreen
-from .updates import PageClosed, Updates
+from .run_screen import FINDINGS, PANES, RunScreen
+from .updates import PageClosed, Updates, take_changes
 from .user_session import Identity, UserSession, done, outcome_of
 
 AGAIN = 0.5  #: seconds between two attempts to open the run of a cell
@@ -182,7 +183,7 @@ class Workbench:
             try:
                 self._hello()
                 screen = self._run if self._whole else None
-                if screen is not None and screen.is_large:  # the page asks for the graph when it has loaded
+                if screen is not None and (screen.is_large or screen.findings.is_open):  # it asks for the graph later
                     self._tell(screen.run.feed.state)
                     found[:] = [message for message in found if message["t"] == "show"]
                 elif screen is not None:
@@ -290,6 +291,8 @@ class Workbench:
                     setattr(self._run, key, _checked(key, message[key]))
             if "calls" in message:
                 self._run.calls.ask(message["calls"])
+            if "findings" in message:
+                self._run.findings.ask(message["findings"])
             if message.get("adds_step"):
                 self._show(step_choices=step_choices(self._run.run, self.user.viewer))
             self._place = self._place._replace(node=self._run.node)
@@ -335,9 +338,7 @@ class Workbench:
 
     def _show(self, **parts: Unpack[ShownParts]) -> None:
         """Send the parts that the browser does not have already."""
-        new = {part: data for part, data in parts.items() if part not in self._shown or self._shown[part] != data}
-        if self._greeted and new:
-            self._shown |= new
+        if self._greeted and (new := take_changes(self._shown, parts)):
             self._send({"t": "show", "parts": cast(ShownParts, without_known(new, self._diffs))})
 
     def _draw(self, state: RunState) -> None:
@@ -504,13 +505,19 @@ class Workbench:
         self._place = self._place._replace(file=name)
 
     def _follow(self, run: Run) -> None:
-        before, self._run = self._run, RunScreen(run, self.user.viewer, self._send)
+        before = self._run
+        self._run = RunScreen(run, self.user.viewer, self._send, look_again=self.updates.look_again)
         if self._only is not None:
             self._run.pane = "Log"  # in a notebook, people want the output of their code
         if before is not None:
             self._run.pane = before.pane
         elif self._place.node:
             self._run.node = self._place.node
+        if before is not None and before.run.id == run.id:  # a repaired run, whose page stays as it is
+            self._run.findings = before.findings
+        elif run.feed.state.resting and has_tasks(run.feed.state) and not self._run.node:
+            self._run.pane = FINDINGS  # the page will open on that tab
+            self._run.findings.ask({})
         self.updates.follow(run.feed)
 
 
@@ -526,5 +533,5 @@ def _checked(key: str, value: Any) -> Any:
     if key == "items":
         return checked_query(value)
     if key == "pane":
-        return value if value in PANES else PANES[0]
+        return value if value in (*PANES, FINDINGS) else PANES[0]
     return str(value or "")

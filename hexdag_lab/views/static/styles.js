@@ -4,6 +4,7 @@ import CONVERSATION from "./conversation/conversation.css";
 import LANES from "./conversation/lanes.css";
 import DISCUSSION from "./discussion/discussion.css";
 import FILE from "./file/file.css";
+import FINDINGS from "./findings/findings.css";
 import HEALTH from "./health/health.css";
 import ITEM_TABLE from "./items/items.css";
 import ITEMS from "./node/items.css";
@@ -36,4 +37,5 @@ export const STYLES = [
   ITEM_TABLE,
   HEALTH,
   DOCK,
+  FINDINGS,
 ].join("\n");

@@ -45,6 +45,8 @@ export type RunHead = ComponentProps<typeof Moments>["run"] & {
   failures: { node: string; error: string; trace: string }[];
   failed_answers: { node: string; text: string }[];
   starting: boolean;
+  has_tasks: boolean;
+  has_rested: boolean;
   finished: boolean;
   paused: boolean;
   is_observer: boolean;

@@ -1,6 +1,7 @@
 // The page of a run: the header, the team, the graph or another tab at full width, and the dock.
 
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
+import { Findings, SearchField, useFindings } from "../findings/findings.tsx";
 import { RunCalls } from "../node/calls.tsx";
 import { Moments } from "../pages/moments.js";
 import { Link } from "../review/controls.tsx";
@@ -21,7 +22,10 @@ const TIME_TABS = ["Timeline", "History"];
 export function RunPage({ bench, parts, graph, Frame = "main" }: PageProps) {
   const { run, me, pane, node, members = [], decisions = [], step_choices: choices } = parts;
   const { go, changes } = controlsOf({ bench, parts });
-  const [tab, setTab] = useState("Graph");
+  const [tab, setTab] = useState(run.has_tasks && run.has_rested && !node ? "Findings" : "Graph");
+  const reader = useFindings(bench, parts, tab === "Findings");
+  const hasShownGraph = useRef(false);
+  hasShownGraph.current ||= tab === "Graph";
   const [proposal, setProposal] = useState("");
   const [clashes, setClashes] = useState<string[]>([]);
   const [isAdding, setAdding] = useState(false);
@@ -56,6 +60,7 @@ export function RunPage({ bench, parts, graph, Frame = "main" }: PageProps) {
     go({ adds_step: true });
   };
   const tabs = ["Graph", "Discussion", ...me.panes, ...(run.calls > 0 ? ["Calls"] : [])];
+  if (run.has_tasks || tab === "Findings") tabs.unshift("Findings");
   const shown = reviewed ? "Review" : tab;
   const proposed = decisions
     .filter(isOpen)
@@ -71,6 +76,7 @@ export function RunPage({ bench, parts, graph, Frame = "main" }: PageProps) {
     <Frame class={fits ? "run of-graph fits" : "run of-graph"} data-tab={shown}>
       <Header run={run} nav={parts.nav} me={me} bench={bench} find={find} review={inReview}>
         <Tabs names={tabs.map((name) => [name])} open={tab} pick={pick} label="Views of the run" />
+        {shown === "Findings" && run.goal && <SearchField parts={parts} reader={reader} />}
       </Header>
       {!reviewed && (members.length > 0 || changes) && (
         <Team members={members} isLive={!run.past && run.status === "RUNNING"}>
@@ -80,8 +86,24 @@ export function RunPage({ bench, parts, graph, Frame = "main" }: PageProps) {
       {(TIME_TABS.includes(shown) || run.past) && <Moments run={run} go={go} />}
       <div class="stage">
         <section class="picture" aria-label="Graph" hidden={shown !== "Graph"}>
-          {graph({ fits, proposal, onProposal: setProposal, onClashes: setClashes })}
+          {graph({
+            fits,
+            proposal,
+            onProposal: setProposal,
+            onClashes: setClashes,
+            isDeferred: !hasShownGraph.current,
+          })}
         </section>
+        {shown === "Findings" && (
+          <Findings
+            parts={parts}
+            reader={reader}
+            hasField={!run.goal}
+            acts={changes}
+            go={go}
+            isPast={Boolean(run.past)}
+          />
+        )}
         {shown === "Review" && <ReviewInCell bench={bench} parts={parts} id={reviewed} review={review} />}
         {shown === "Discussion" && (
           <div class="side discussion">

@@ -5,6 +5,7 @@ import { useEffect, useState } from "preact/hooks";
 import { Conversation } from "../conversation/conversation.tsx";
 import { FileHistory } from "../file/history.tsx";
 import { FileWaves } from "../file/page.tsx";
+import { FindingsWidget } from "../findings/findings.tsx";
 import { LiveHealth } from "../health/health.tsx";
 import { Trial } from "../items/changed.tsx";
 import { Items as ItemTable } from "../items/items.tsx";
@@ -145,6 +146,7 @@ function OneConversation({ parts: { conversation } }) {
 export const VIEWS = {
   Waves,
   NodeResult,
+  Findings: FindingsWidget,
   Calls,
   Conversation: OneConversation,
   Rewind: OneConversation,
