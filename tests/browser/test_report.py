@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -13,7 +14,7 @@ import hexdag_lab as hx
 from hexdag_lab.views.render import report
 from tests.runtime.kit import open_gate, pass_gate
 
-from .conftest import Pages
+from .conftest import Pages, Serving
 
 NASTY = "</script><script>alert(1)</script><img src=x onerror=alert(2)> one more look \u202e"
 
@@ -69,6 +70,28 @@ def test_the_file_shows_the_run_and_any_earlier_moment_and_asks_nobody_for_anyth
     page.locator("#cards").get_by_text("Add third").first.wait_for()
     assert [url for url in pages.requests if not url.startswith(("file:", "data:", "blob:"))] == []
     assert pages.errors == []
+
+
+@pytest.mark.parametrize("width", [1280, 400])
+def test_its_beginning_looks_the_same_without_javascript_and_fits_the_screen(file: Path, pages: Pages, width) -> None:
+    viewport = {"width": width, "height": 720}
+    plain = pages.open(file.as_uri(), java_script_enabled=False, viewport=viewport)
+    scripted = pages.open(file.as_uri(), viewport=viewport)
+    scripted.locator("#head").wait_for()
+    assert "dana approved Add third" in plain.locator("article.reading").inner_text()
+    assert plain.locator("article.reading").bounding_box() == scripted.locator("article.reading").bounding_box()
+    assert scripted.evaluate("document.documentElement.scrollWidth") <= width
+
+
+def test_a_button_of_the_dashboard_saves_it(pages: Pages) -> None:
+    with hx.Lab(pool="inline", store="memory://", owner="dana") as lab:
+        lab.start(hx.Dag.of(first), run_id="r1", goal="Count to one").wait(30)
+        with closing(Serving(lab, {"t": "dana"})) as serving:
+            page = pages.open(f"{serving.address}?token=t&page=Run")
+            with page.expect_download() as saved:
+                page.get_by_role("button", name="Save report").press("Enter")
+            assert saved.value.suggested_filename == "r1-report.html"
+            assert "<title>Count to one</title>" in saved.value.path().read_text("utf-8")
 
 
 def test_words_of_others_stay_words(file: Path, pages: Pages) -> None:

@@ -32,7 +32,7 @@ def edition(language):
 
 
 def ask_for_date():
-    return hx.context().ask("Which day?", options=["Monday", "Friday"])
+    return hx.context().question("Which day?", options=["Monday", "Friday"])
 
 
 @pytest.fixture

@@ -1,8 +1,8 @@
-"""A run as a single HTML file with the dashboard's components and a time slider, but without voting.
+"""A run as a single HTML file: what report_text.py says, and then the dashboard's components with a time slider.
 
-The file needs no server, and its content security policy forbids requests. It holds plain data, declared in
-static/report/data.d.ts, and the script that draws it. The slider's frames are computed here by folding the journal
-once. They repeat each other, so they share their cards and diffs, and are compressed.
+The file needs no server, and its content security policy forbids requests. For the components it holds plain data,
+declared in static/report/data.d.ts, and the script that draws it. The slider's frames are computed here by folding the
+journal once. They repeat each other, so they share their cards and diffs, and are compressed.
 """
 
 from __future__ import annotations
@@ -10,20 +10,24 @@ from __future__ import annotations
 import gzip
 import json
 from base64 import b64encode
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import astuple, replace
+from functools import cache
 from html import escape
 from itertools import islice
 from typing import Any
 
 from hexdag_lab.core.base.safe_text import visible
-from hexdag_lab.core.machine.events import AnyEvent, ProposalMade
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.events import AnyEvent
 from hexdag_lab.core.machine.evolve import evolve
-from hexdag_lab.core.machine.explain.dry_runs import dry_run_note, status_text
+from hexdag_lab.core.machine.explain.dry_runs import dry_run_note
 from hexdag_lab.core.machine.explain.outdated import outdated
 from hexdag_lab.core.machine.explain.story import seen_by, sentence
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.core.runs.failure import Failure
 from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.runtime.publish.receipts import VersionScores
@@ -33,21 +37,24 @@ from hexdag_lab.views.model import models, run_panel, tables, wording
 from hexdag_lab.views.model.calls import box_labels, money_line
 from hexdag_lab.views.model.case_table import saved_cases
 from hexdag_lab.views.model.decision import decision
+from hexdag_lab.views.model.findings import is_hidden
 from hexdag_lab.views.model.graph import Stream
 from hexdag_lab.views.model.health import health_page
 from hexdag_lab.views.model.items import saved_items
 from hexdag_lab.views.model.messages import LabelsMessage
 from hexdag_lab.views.model.node_panel import failure_of, shown_as_data
+from hexdag_lab.views.model.people_decisions import all_decisions
 from hexdag_lab.views.model.queue_panel import cases_line
 from hexdag_lab.views.model.shown_diff import between
 from hexdag_lab.views.model.spans import spans_of
 from hexdag_lab.views.model.tool_calls import is_about_call
 
-from .module import bundle_text
+from .module import STATIC, bundle_text
+from .report_text import ReportText, report_text
 from .svg import run_svg
 from .versions import version_pair
 
-MOST_FRAMES = 1500  #: steps of the slider
+MOST_FRAMES = 1500  #: positions of the slider
 MOST_PAIRS = 50  #: pairs of versions that are drawn, the latest ones
 MOST_FAILURES = 20
 MOST_MAPS = 10  #: whose first items are listed
@@ -56,6 +63,7 @@ LONGEST_LINE = 400  #: characters of a printed line
 MOST_BYTES = 4_500_000  #: previews shrink to keep the file below this size
 LEAST_FOR_RESULTS, MOST_FOR_PICTURES = 300_000, 1_000_000  #: bytes of previews, and of the pictures of versions
 MOST_FOR_CODE, MOST_FOR_DIFFS = 800_000, 1_600_000  #: bytes of the last version's code, and of all diffs
+NOT_SHOWN = "not shown, because of preview=False"
 _POLICY = "default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'; img-src data: blob:"
 
 
@@ -81,15 +89,20 @@ def report(
     Returns:
         The text of the file.
     """
-    events = [_without_call_text(event) for event in events]
+    versions = () if view is None else view.state.versions
+    is_private = cache(lambda node: any(_hides(version.dag, node) for version in versions))
+    events = list(_without_private_text(events, is_private))
+    lines = [line for line in lines if not is_private(line.node)]
     results, diffs = None if view is None else ReportResults(view), _Diffs()
     cards = _Cards(viewer, diffs)
     frames, state = _frames(events, cards, results)
     history = json.dumps({"frames": frames, "cards": cards.all}, separators=(",", ":"))
     failed = sorted(name for name, rec in state.nodes.items() if rec.state is NodeState.FAILED)[:MOST_FAILURES]
     labels = run_panel.labels(state, {} if view is None else view.in_state(state).metrics)
+    reading = report_text(state, view and view.in_state(state).seen_by(viewer), all_decisions(state, events, viewer))
     data = {
         "run": state.run,
+        "read_above": reading.nodes,
         "history": b64encode(gzip.compress(history.encode(), 6, mtime=0)).decode(),
         "labels": LabelsMessage(t="labels", labels=dict(labels), stale=list(outdated(state)), calls=box_labels(state)),
         "svg": run_svg(state),
@@ -113,14 +126,34 @@ def report(
         "work": tables.work(state),
         "sources": list(diffs.sources),
     }
-    title = f"{state.run}: {status_text(state)}, v{state.version}"
-    room = max(LEAST_FOR_RESULTS, MOST_BYTES - len(_page(title, data).encode()))
-    return _page(title, data | {"previews": [] if results is None else results.within(room)})
+    room = max(LEAST_FOR_RESULTS, MOST_BYTES - len(_page(reading, data).encode()))
+    return _page(reading, data | {"previews": [] if results is None else results.within(room)})
 
 
-def _without_call_text(event: AnyEvent) -> AnyEvent:
-    """Return `event` without the text of its proposal's call, because a report is passed on."""
-    return replace(event, proposal=event.proposal.without_call_text()) if isinstance(event, ProposalMade) else event
+def _hides(dag: Dag, node: str) -> bool:
+    """Whether a node has `preview=False`, or is done by an agent that may quote such a node above it."""
+    spec = dag.nodes.get(node)
+    return spec is not None and (spec.hides_result or (spec.agent is not None and is_hidden(dag, node)))
+
+
+def _without_private_text(events: Iterable[AnyEvent], is_private: Callable[[str], bool]) -> Iterator[AnyEvent]:
+    """Leave out the text of calls, and the errors and reasons that may quote hidden data. A report is passed on."""
+    private_answers = set[str]()
+    for event in events:
+        match event:
+            case ev.ProposalMade(proposal=proposal):
+                if proposal.is_answer and is_private(proposal.answered_node):
+                    private_answers.add(proposal.id)
+                yield replace(event, proposal=proposal.without_call_text())
+            case ev.BallotCast() if event.proposal in private_answers:
+                yield replace(event, ballot=event.ballot.without_text())
+            case ev.ProposalRejected() | ev.ProposalWithdrawn() if event.proposal in private_answers:
+                yield replace(event, why=NOT_SHOWN)
+            case ev.NodeFailed() | ev.NodeRetrying() if event.failure is not None and is_private(event.node):
+                hidden = replace(event, failure=Failure(event.failure.kind, NOT_SHOWN))
+                yield replace(hidden, why=NOT_SHOWN) if isinstance(hidden, ev.NodeRetrying) else hidden
+            case _:
+                yield event
 
 
 def _items(view: RunView) -> list[dict[str, Any]]:
@@ -187,13 +220,13 @@ class _Cards:
 def _frames(
     events: Sequence[AnyEvent], cards: _Cards, results: ReportResults | None
 ) -> tuple[list[dict[str, Any]], RunState]:
-    """A frame for each step of the slider: the graph's messages, the header, and changed cards and results."""
+    """A frame for each position of the slider: the graph's messages, the header, and changed cards and results."""
     stream, state, frames = Stream(), RunState(), list[dict[str, Any]]()
     step = max(1, -(-len(events) // MOST_FRAMES))
     shown: list[int] = []
     for number, event in enumerate(events, 1):
         state = evolve(state, event)
-        if isinstance(event, ProposalMade) and event.proposal.call is None:
+        if isinstance(event, ev.ProposalMade) and event.proposal.call is None:
             cards.changes[event.proposal.id] = None
         if not state.started or (number % step and number < len(events)):
             continue
@@ -233,12 +266,14 @@ def _code(state: RunState, code: str) -> str:
     return shown
 
 
-def _page(title: str, data: Mapping[str, Any]) -> str:
+def _page(reading: ReportText, data: Mapping[str, Any]) -> str:
     return f"""<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width">
 <meta http-equiv="Content-Security-Policy" content="{_POLICY}">
-<title>{escape(title)}</title></head>
-<body><noscript>{escape(title)}. Allow JavaScript to see this report.</noscript>
+<title>{escape(reading.title)}</title><style>{(STATIC / "report" / "reading.css").read_text("utf-8")}</style></head>
+<body><main>{reading.html}<div id="machinery">
+<noscript><p class="reading">Allow JavaScript to see how it ran: its graph, proposals and versions.</p></noscript>
+</div></main>
 <script type="application/json" id="data">{to_json(data)}</script>
 <script type="module">{bundle_text("report")}</script></body></html>
 """
@@ -275,6 +310,8 @@ class ReportResults:
     def _number(self, state: RunState, name: str) -> int | None:
         rec = state.nodes.get(name)
         if rec is None or rec.state is not NodeState.SUCCEEDED:
+            return None
+        if state.dag.nodes[name].agent is not None and _hides(state.dag, name):
             return None
         stored = rec.preview or rec.result
         if stored not in self._numbers:

@@ -9,7 +9,7 @@ export interface Shared {
   source: number;
 }
 
-/** One step of the slider. `cards` and `results` are there only if they have changed. */
+/** One position of the slider. `cards` and `results` are there only if they have changed. */
 export interface Frame {
   seq: number;
   at: number;
@@ -34,6 +34,8 @@ export interface History {
 
 export interface ReportData {
   run: string;
+  /** The nodes whose latest results stand at the beginning of the report. */
+  read_above: string[];
   /** A `History` as gzipped JSON in base64. */
   history: string;
   sources: string[][];

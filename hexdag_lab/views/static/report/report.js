@@ -68,12 +68,15 @@ function Slider({ frame, number, last, show }) {
   </div>`;
 }
 
-/** @param {{ frames: Frame[], node: string | null }} props */
-function Results({ frames, node }) {
+/** @param {{ frames: Frame[], node: string | null, isLast: boolean }} props */
+function Results({ frames, node, isLast }) {
+  const above = new Set(isLast && node === null ? data.read_above : []);
   const found = resultsAfter(frames).filter(([name, index]) => {
     const preview = data.previews[index];
+    if (above.has(name)) return false;
     return (node === null || name === node) && preview && (preview.text || Object.keys(preview.metrics).length > 0);
   });
+  if (above.size > 0 && found.length === 0) return null;
   /** @param {[string, number]} result */
   const drawn = ([name, index]) =>
     html`<section key=${name}>
@@ -108,7 +111,7 @@ function Run({ history }) {
   const timeline = html`<h2>Timeline</h2>
     <${Timeline} pane=${timelineAt(data.spans, at)} chosen=${node} pick=${select} />`;
   return html`<header id="head">
-      <h1>${data.run}</h1>
+      <h2>How it ran</h2>
       <span class="dim">v${head.version}</span>
       <${Status} ...${head} />
       <span>${head.cases ?? progress}</span>
@@ -120,7 +123,7 @@ function Run({ history }) {
     <div class="columns">
       <section>
         ${data.cases ? number === last && html`<${SavedCases} ...${data.cases} />` : timeline}
-        <${Results} frames=${frames} node=${node} />
+        <${Results} frames=${frames} node=${node} isLast=${number === last} />
         ${maps.map((page) => html`<${SavedItems} key=${page.node} page=${page} />`)}
         <h2>Output</h2>
         ${failures.map((each) => html`<${Failure} error=${`${each.node}: ${each.error}`} trace=${each.trace} />`)}
@@ -169,8 +172,10 @@ function Report({ history }) {
 }
 
 async function main() {
-  document.head.append(Object.assign(document.createElement("style"), { textContent: STYLES + FRAME }));
-  const box = document.body.appendChild(Object.assign(document.createElement("main"), { className: "wb report" }));
+  const styles = `:where(#machinery) { ${STYLES} ${FRAME} }`; // they must not reach the text above
+  document.head.append(Object.assign(document.createElement("style"), { textContent: styles }));
+  const box = Object.assign(document.createElement("div"), { className: "wb report" });
+  document.getElementById("machinery")?.append(box);
   const packed = new Blob([Uint8Array.from(atob(data.history), (letter) => letter.charCodeAt(0))]);
   const history = await new Response(packed.stream().pipeThrough(new DecompressionStream("gzip"))).json();
   const dark = matchMedia("(prefers-color-scheme: dark)");

@@ -1,0 +1,78 @@
+"""All that people have decided in a run: their votes, their own changes and notes, and their answers to questions."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Sequence
+
+from hexdag_lab.core.base.secrets import masked_words
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.discussion.events import TurnBegan
+from hexdag_lab.core.machine.explain.title import title_of
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
+from hexdag_lab.core.runs.question import WAS_DONE, Ask
+
+from .findings import MAX_REASON, MAX_TITLE, PersonDecision, decisions_of_people, is_hidden, node_title
+from .tool_calls import is_person
+from .wording import clean
+
+MAX_SUBJECT = 400  #: characters, with the text of a question
+
+
+def all_decisions(state: RunState, events: Sequence[ev.AnyEvent], viewer: str) -> list[PersonDecision]:
+    """Return them oldest first, without the arguments of calls, and without what may quote hidden data."""
+    decisions = [*decisions_of_people(state, viewer), *_answers_and_messages(state, events)]
+    for proposal in state.proposals.values():
+        if proposal.call is None and _is_human(state, proposal.by):
+            decisions += _own_changes(state, proposal)
+    return sorted(decisions, key=lambda decision: decision["at"])
+
+
+def _is_human(state: RunState, name: str) -> bool:
+    return name == state.owner or is_person(state, name)
+
+
+def _own_changes(state: RunState, proposal: Proposal) -> Iterator[PersonDecision]:
+    outcome = "" if proposal.state is ProposalState.APPLIED else f" ({proposal.state.lower()})"
+    change = proposal.changeset
+    for name in change.noted:
+        text = " ".join(note.text for note in change.notes[name].added)
+        yield _decision(proposal.at, proposal.by, "sent a note to", node_title(state.dag, name) + outcome, text)
+    if change.nodes or not change.noted:
+        yield _decision(proposal.at, proposal.by, "proposed", title_of(state, proposal) + outcome, proposal.reason)
+
+
+def _answers_and_messages(state: RunState, events: Sequence[ev.AnyEvent]) -> Iterator[PersonDecision]:
+    asks: dict[str, Ask] = {}
+    for event in events:
+        if isinstance(event, ev.QuestionAsked):
+            asks[event.question] = event.ask
+        elif isinstance(event, ev.QuestionAnswered) and event.value is not None and _is_human(state, event.by):
+            yield _answer(state, event, asks[event.question], json.loads(event.value))
+        elif isinstance(event, TurnBegan) and event.occasion == "message" and _is_human(state, event.by):
+            yield _decision(event.at, event.by, "told", event.agent, event.text)
+
+
+def _answer(state: RunState, event: ev.QuestionAnswered, ask: Ask, value: object) -> PersonDecision:
+    title = node_title(state.dag, event.node)
+    if ask.takes_result:  # its text and the given result are as private as the call's arguments
+        option = value if isinstance(value, str) else WAS_DONE
+        return _decision(event.at, event.by, "answered", f"whether an action of {title} was done", option)
+    if any(is_hidden(version.dag, event.node) for version in state.versions):
+        return _decision(event.at, event.by, "answered", f"a question of {title}", "")
+    text = value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)
+    return _decision(event.at, event.by, "answered", f"“{ask.text}” in {title}", text)
+
+
+def _decision(at: float, by: str, verb: str, subject: str, reason: str) -> PersonDecision:
+    return {
+        "proposal": "",
+        "at": at,
+        "by": clean(by, MAX_TITLE),
+        "verb": verb,
+        "is_no": False,
+        "tool": "",
+        "subject": clean(masked_words(subject), MAX_SUBJECT),
+        "reason": clean(masked_words(reason), MAX_REASON),
+    }
