@@ -573,7 +573,7 @@ def test_the_header_the_terminal_the_list_of_runs_and_an_assistant_have_the_goal
     assert (shown["word"], shown["goal"], shown["goal_check"]) == ("Goal not met", GOAL, {"text": text, "tone": "bad"})
     screen = Console(file=io.StringIO(), width=100)
     screen.print(terminal.run(run.state))
-    assert f"Goal {GOAL}\nCheck {text}" in screen.file.getvalue()
+    assert f"Goal {GOAL}\nThe goal is {text}" in screen.file.getvalue()
     check = {"met": False, "reason": NO_SOURCE, "version": 1}
     row = lab.runs()[0]._asdict()  # as in /api/state
     assert (row["goal"], row["goal_check"]) == (GOAL, check)
