@@ -1,4 +1,4 @@
-// Lets the cell of `hx.improve()` write an approved change into the notebook that it stands in.
+// Lets the cell of `hx.improve()` or of a question write approved code into the notebook that it stands in.
 
 import type { JupyterFrontEnd } from "@jupyterlab/application";
 import type { ICodeCellModel } from "@jupyterlab/cells";
@@ -52,6 +52,11 @@ function openNotebook(app: JupyterFrontEnd, panel: NotebookPanel): OpenNotebook 
   };
   return {
     texts: () => codeCells().map((cell) => cell.sharedModel.getSource()),
+    cellsAround: (element) =>
+      panel.content.widgets
+        .map(({ model: cell, node }, index) => ({ cell, position: index + 1, is_own: node.contains(element) }))
+        .filter(({ cell }) => cell.type === "code")
+        .map(({ cell, ...place }) => ({ text: cell.sharedModel.getSource(), ...place })),
     stateOf,
     promptOf: (edit) => cellOf(edit)?.executionCount ?? null,
     replace(edits) {

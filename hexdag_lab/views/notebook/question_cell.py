@@ -1,10 +1,200 @@
-"""The output of a question's cell: the agent's work, and then its answer."""
+"""The output of a question's cell: the agent's work, and then its answer.
+
+The answer arrives after the cell has ended, so the cell gets two outputs at once. The first is the live view. The
+second has the same as HTML and as text, and is replaced as the answer changes. The view hides it, and a saved notebook
+shows it.
+"""
 
 from __future__ import annotations
 
-from hexdag_lab.lab import Run
+import secrets
+import threading
+from contextlib import suppress
+from functools import partial
+from html import escape
+from typing import TYPE_CHECKING, Any
+from weakref import WeakKeyDictionary
+
+from IPython.display import DisplayHandle, publish_display_data
+
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.run import SETTLED
+from hexdag_lab.lab import Run, waiting
+from hexdag_lab.lab.kernel import current_shell, in_kernel
+from hexdag_lab.lab.run import reopener
+from hexdag_lab.runtime.publish.run_view import RunView
+from hexdag_lab.views.model.finding import finding_of
+from hexdag_lab.views.model.question_cell import why_not_asked
+from hexdag_lab.views.model.study_data import SavedPicture
+from hexdag_lab.views.render.finding import finding_html, finding_text
+from hexdag_lab.views.session.updates import Updates
+
+if TYPE_CHECKING:
+    from .question_widget import QuestionWidget
+
+_WIDGET = "application/vnd.jupyter.widget-view+json"
+#: Without its kernel, JupyterLab says "model not found" in place of the view. This hides that.
+_WITHOUT_DEAD_VIEW = (
+    "<style>.jp-OutputArea-child:has(+ .jp-OutputArea-child .{}):not(:has(.hexdag-workbench)){{display:none}}</style>"
+)
+_NO_FORMULAS = "tex2jax_ignore mathjax_ignore"  # MathJax would take "$5 or $6" for a formula
+
+_followers: WeakKeyDictionary[Any, _Follower] = WeakKeyDictionary()  # by shell
 
 
 def show_question(run: Run, name: str) -> None:
-    """Display the question `name` of a run below the cell that is running. It does not wait for the answer."""
-    print(f"{name} is asked; {name}.result() waits for its result, and {name}.explanation() gives its words")
+    """Display a run's question below the cell that is running.
+
+    It waits for the answer only where a program executes the notebook, which saves it when the last cell ends."""
+    if not in_kernel():  # a terminal cannot replace what it has shown
+        print(_terminal_text(run.view, name))
+        return
+    shell: Any = current_shell()
+    request = shell.parent_header or {}
+    # Unlike a browser, nbclient and nbval do not offer `input()`.
+    is_headless = not request.get("content", {}).get("allow_stdin", True)
+    if is_headless:
+        _await_answer(run, name)
+
+    cell = _QuestionCell(run.view, name)
+    if not is_headless:
+        cell.show_view(run, request.get("content", {}).get("code", ""), shell.user_ns)
+    cell.show_picture()
+
+    follower = _followers.get(shell)
+    if follower is None or not follower.follows(run):
+        if follower is not None:
+            follower.stop()
+        follower = _followers[shell] = _Follower(run, shell, is_headless=is_headless)
+    follower.add(request.get("metadata", {}).get("cellId") or name, cell)
+
+
+def _terminal_text(view: RunView, name: str) -> str:
+    if absence := why_not_asked(view.state, name):
+        return absence
+    finding = finding_of(view, name)
+    if view.state.nodes[name].state in SETTLED:
+        return finding_text(finding)
+    hint = f"{name}.result() waits for the result, and {name}.explanation() gives the words."
+    return f"{finding['agent']} has the question. {hint}"
+
+
+def _await_answer(run: Run, name: str) -> None:
+    """Wait until a question has ended, or needs a person, for whom a later cell may speak."""
+
+    def has_stopped(state: RunState) -> bool:
+        has_ended = not why_not_asked(state, name) and state.nodes[name].state in SETTLED
+        return has_ended or waiting.is_at_standstill(state)
+
+    waiting.wait(run.feed, has_stopped, None, waiting.people_only, is_enough=lambda _: True, mentions_rejections=False)
+    waiting.await_previews(run.feed, [name])
+
+
+class _QuestionCell:
+    """The outputs of one execution of a question's cell."""
+
+    def __init__(self, view: RunView, name: str) -> None:
+        self._name = name
+        self._css_class = f"hexdag-question-{secrets.token_hex(4)}"
+        self._handle = DisplayHandle()
+        self._widget: QuestionWidget | None = None
+        self._drawn_from: object = None
+        self._picture = self._draw(view)
+
+    def show_view(self, run: Run, source: str, variables: dict[str, object]) -> None:
+        try:
+            from .question_widget import QuestionWidget
+        except ImportError:  # there are no widgets, so the picture stays in sight
+            return
+        self._widget = QuestionWidget(
+            run, self._name, source=source, variables=variables, picture=lambda: self._picture
+        )
+        view = {"version_major": 2, "version_minor": 0, "model_id": self._widget.model_id}
+        publish_display_data({"text/plain": "", _WIDGET: view})
+        self._picture = self._draw(run.view)
+
+    def show_picture(self) -> None:
+        self._handle.display(self._bundle(), raw=True)
+
+    def send_picture(self) -> None:
+        self._handle.update(self._bundle(), raw=True)
+
+    def update(self, view: RunView) -> bool:
+        """Bring both outputs up to date. Return whether the picture was sent."""
+        state = view.state
+        rec = state.nodes.get(self._name)
+        basis = rec, state.version, state.open, state.status
+        if rec is not None and rec.state in SETTLED and not state.open and basis == self._drawn_from:
+            return False  # most cells of a notebook are at rest while one question is worked on
+        self._drawn_from = basis
+        before = self._picture
+        self._picture = self._draw(view)
+        if self._picture != before:
+            self.send_picture()
+        if self._widget is not None:
+            self._widget.refresh()
+        return self._picture != before
+
+    def close(self) -> None:
+        if self._widget is not None:
+            self._widget.close()
+
+    def _draw(self, view: RunView) -> SavedPicture:
+        text = why_not_asked(view.state, self._name)
+        html = escape(text)
+        if not text:
+            finding = finding_of(view, self._name)
+            if finding["state"] == "working" and self._widget is not None:  # it has each step
+                finding["text"] = f"{finding['agent']} is at work"
+            text, html = finding_text(finding), finding_html(finding)
+        html = f'<div class="{self._css_class}"><div class="{_NO_FORMULAS}">{html}</div></div>'
+        if self._widget is not None:
+            html += _WITHOUT_DEAD_VIEW.format(self._css_class)
+        return {"css_class": self._css_class, "html": html, "text": text}
+
+    def _bundle(self) -> dict[str, str]:
+        return {"text/plain": self._picture["text"], "text/html": self._picture["html"]}
+
+
+class _Follower:
+    """Keeps all of a notebook's question cells up to date, so that a cell at rest needs no thread."""
+
+    def __init__(self, run: Run, shell: Any, *, is_headless: bool) -> None:
+        self._reopen, self._feed, self._events = reopener(run), run.feed, shell.events
+        self._is_headless = is_headless
+        self._cells: dict[str, _QuestionCell] = {}  # by the id of the notebook's cell
+        self._maybe_lost: set[_QuestionCell] = set()
+        self._lock = threading.Lock()
+        self._updates = Updates(lambda _: None, lambda _: self._update())
+        self._updates.do(partial(self._updates.follow, self._feed))
+        self._events.register("post_run_cell", self._after_cell)
+
+    def follows(self, run: Run) -> bool:
+        return run.feed is self._feed
+
+    def add(self, cell_id: str, cell: _QuestionCell) -> None:
+        with self._lock:
+            if (earlier := self._cells.get(cell_id)) is not None:
+                earlier.close()
+            self._cells[cell_id] = cell
+        self._updates.do(self._update)  # the answer may have arrived while the cell was drawn
+
+    def stop(self) -> None:
+        self._updates.stop()
+        self._events.unregister("post_run_cell", self._after_cell)
+
+    def _update(self) -> None:
+        with self._lock, suppress(HexdagError):  # the lab is closed, or the run deleted
+            view = self._reopen().view
+            self._maybe_lost.update([cell for cell in self._cells.values() if cell.update(view)])
+
+    def _after_cell(self, _: object) -> None:
+        """Send the latest pictures from within a cell, because nbclient drops what arrives between two."""
+        if not self._is_headless:
+            return
+        waiting.await_previews(self._feed)
+        self._update()
+        with self._lock:
+            while self._maybe_lost:
+                self._maybe_lost.pop().send_picture()

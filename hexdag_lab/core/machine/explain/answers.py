@@ -137,17 +137,23 @@ def describe_stale(answer: ShownAnswer) -> str:
 
 
 def exported_answer(
-    dag: Dag, inputs: Mapping[str, object], name: str, *, is_taken: IsTaken, module: str = "__main__"
+    dag: Dag,
+    inputs: Mapping[str, object],
+    name: str,
+    *,
+    is_taken: IsTaken,
+    module: str = "__main__",
+    needs_pictures: bool = False,
 ) -> Entry | None:
     """Return an answered node as an ordinary function; None if it has no answer to its present question.
 
-    The last of its `spec.source.definitions` is the text for a file or a cell. `is_taken` and `module` are those of
+    The last of its `spec.source.definitions` is the text for a file or a cell. The keywords are those of
     `as_function`, and `inputs` are the run's."""
     entry = dag.entries[name]
     if entry.spec.answer is None or entry.spec.answer.question != question_digest(entry):
         return None
     run_inputs = {key: key for key in inputs} if names_no_input(entry) else taken_by_parameter(entry, inputs)
-    needs_pictures = any(reads_pictures(dag.nodes[below]) for below in dag.below(name))
+    needs_pictures |= any(reads_pictures(dag.nodes[below]) for below in dag.below(name))
     return as_function(
         entry, run_inputs, graph_names={*dag, *inputs}, is_taken=is_taken, module=module, needs_pictures=needs_pictures
     )

@@ -1,6 +1,6 @@
 // How the cell of `hx.improve()` reaches the notebook around it. Our JupyterLab extension answers; other hosts do not.
 
-import type { FindingData, SavedPicture } from "../messages.d.ts";
+import type { EditorCell, FindingData, SavedPicture } from "../messages.d.ts";
 
 /** A cell is known by its `source` if the notebook still has that, and else by its position. */
 export type CellPlace = Pick<FindingData, "cell" | "line" | "source">;
@@ -13,6 +13,8 @@ export type EditState = "before" | "after" | "edited";
 export type OpenNotebook = {
   /** The text of each code cell, saved or not. */
   texts(): string[];
+  /** The code cells, and which of them has an element in its output. An older extension lacks it. */
+  cellsAround?: (element: Element) => EditorCell[];
   stateOf(edit: TextEdit): EditState;
   /** The number that the notebook shows beside the cell of an edit; null if it has not been run. */
   promptOf(edit: TextEdit): number | null;

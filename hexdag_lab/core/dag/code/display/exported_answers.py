@@ -71,7 +71,11 @@ def reads_pictures(spec: NodeSpec) -> bool:
     texts = [] if spec.source is None else [part.text for part in spec.source.definitions]
     if spec.answer is not None:
         texts = [spec.answer.source]
-    return any(map(_OF_PICTURE.search, texts))
+    return any(map(uses_pictures, texts))
+
+
+def uses_pictures(code: str) -> bool:
+    return _OF_PICTURE.search(code) is not None
 
 
 def as_function(
