@@ -1908,6 +1908,11 @@ def rewind_as(
     return trial_api.start_trial(run._connection, run.id, replace(plan, rewind=rewind), by=by, via=via)
 
 
+def allow_spending(run: Run, node: str) -> None:
+    """Say yes, for the lab's owner, to a node that asks before its calls cost much."""
+    SpendingAnswers(run._connection, run.id).allow([node])
+
+
 def reopener(run: Run) -> Callable[[], Run]:
     """Return a function that makes another handle of a run. Unlike a handle, it does not keep the run in memory."""
     connection, id_ = run._connection, run.id

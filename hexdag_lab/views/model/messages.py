@@ -19,6 +19,7 @@ from .findings_data import FindingsPage, FindingsQuery, FindingsRow, FindingsSea
 from .health_data import HealthPage
 from .item_data import ItemQuery, ItemsCsv, ItemTablePage, OpenedItem, TrialData
 from .page_data import AgentsPage, DraftsPage, MemberData, NoRunYet, RunsPage, StepChoices, WorkersPage
+from .question_data import QuestionCellData, QuestionRequest, TakenCode
 from .review_data import DiffData, ReviewData
 from .study_data import CellEdit, ExperimentData, ExperimentRow, StudiesData, StudyCellData, StudyHead
 from .tool_data import DecidedCallsData
@@ -520,6 +521,7 @@ ToServer = (
     | BoardRequest
     | ExperimentRequest
     | CellRequest
+    | QuestionRequest
     | HistoryRequest
     | ReportRequest
     | ConversationRequest
@@ -623,6 +625,7 @@ class ShownParts(TypedDict, total=False):
     review: ReviewData
     studies: StudiesData
     study_cell: StudyCellData
+    question_cell: QuestionCellData | None
     # a file
     file_history: FileHistoryData
     file_waves: FileWavesData
@@ -674,7 +677,7 @@ class DoneMessage(TypedDict):
     text: str
     ok: NotRequired[bool]
     edits: NotRequired[list[CellEdit]]
-    answer: NotRequired[DiffData | RestoredData | DecidedCallsData]
+    answer: NotRequired[DiffData | RestoredData | DecidedCallsData | TakenCode]
 
 
 class ThereMessage(TypedDict):

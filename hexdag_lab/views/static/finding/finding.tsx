@@ -107,7 +107,7 @@ function NoteButton({ label, note, sendNote }: { label: string; note: string; se
   );
 }
 
-const Toggle = ({ label, isOpen, set }: { label: string; isOpen: boolean; set: (isOpen: boolean) => void }) => (
+export const Toggle = ({ label, isOpen, set }: { label: string; isOpen: boolean; set: (isOpen: boolean) => void }) => (
   <button type="button" class="link finding-fold" aria-expanded={isOpen} onClick={() => set(!isOpen)}>
     <Sign shape={isOpen ? "open" : "folded"} />
     {label}

@@ -4,6 +4,7 @@ import { watchConnection } from "../workbench/connection.ts";
 import { render as renderWorkbench } from "../workbench/workbench.js";
 import { connected, rememberKernel } from "./kernel.js";
 import { VIEWS } from "./views.js";
+import QUESTION from "../question/cell.css";
 import STYLE from "./widgets.css";
 
 /** @import { Listener, Model } from "./kernel.js" */
@@ -26,7 +27,7 @@ function draw(model, el) {
   const remove = renderWorkbench({ model, el, View: VIEWS[kind] });
   if (kind) {
     el.shadowRoot?.querySelector(".wb")?.setAttribute("data-widget", kind);
-    el.shadowRoot?.append(Object.assign(document.createElement("style"), { textContent: STYLE }));
+    el.shadowRoot?.append(Object.assign(document.createElement("style"), { textContent: STYLE + QUESTION }));
   }
   if (model.get("hides")) hideWhenLive(model, el);
   return remove;
@@ -42,7 +43,9 @@ function hideWhenLive(model, el) {
     const rule = `.${CSS.escape(String(model.get("hides")))} { display: none }`;
     el.append(Object.assign(document.createElement("style"), { textContent: rule }));
     model.off("msg:custom", hide);
-    if (model.get("kind") === "StudyCell") keepEmpty(el, `.${CSS.escape(String(model.get("hides")))}`);
+    if (["StudyCell", "Question"].includes(String(model.get("kind")))) {
+      keepEmpty(el, `.${CSS.escape(String(model.get("hides")))}`);
+    }
   };
   model.on("msg:custom", hide);
 }

@@ -10,6 +10,7 @@ import { LiveHealth } from "../health/health.tsx";
 import { Trial } from "../items/changed.tsx";
 import { Items as ItemTable } from "../items/items.tsx";
 import { Compare } from "../pages/compare.js";
+import { QuestionCell } from "../question/cell.tsx";
 import { Questions } from "../review/question.tsx";
 import { Decisions } from "../run/decisions.js";
 import { Header } from "../run/header.tsx";
@@ -142,7 +143,7 @@ function OneConversation({ parts: { conversation } }) {
   return html`<${Conversation} ...${conversation} hasTitle />`;
 }
 
-/** @type {Record<string, (props: Props) => unknown>} */
+/** @type {Record<string, (props: never) => unknown>} */
 export const VIEWS = {
   Waves,
   NodeResult,
@@ -159,6 +160,7 @@ export const VIEWS = {
   StudyCell,
   ProposalCard,
   Requests,
+  Question: QuestionCell,
   History,
   CellWaves,
 };
