@@ -354,6 +354,7 @@ def messages(lab, run, proposal):
         ms.AllowSpending(now, "dana", ("nobody",)),
         ms.ExpectSpending(now, "dana", FrozenDict({"nobody": Fraction(1)})),
         ms.SetToolPolicy(now, "dana", hx.HumanApproval()),
+        ms.SetOptions(now, "dana", hx.HumanApproval(), goal="a report"),
         ms.SetQueueTerms(now, "dana", QueueTerms("tickets")),
         ms.AddCases(now, "dana", (NewCase("T1", NOTHING, "digest"),)),
         ms.RateCase(now, "dana", "T1", Rating("bad", "too late", '{"refund": null}')),

@@ -23,7 +23,7 @@ from hexdag_lab.core.runs.budget import budget_of
 from hexdag_lab.core.runs.run import SETTLED, RunStatus
 from hexdag_lab.core.votes.policies.people import PersonForRisk
 
-from . import aftermath, lost_calls
+from . import aftermath, first_options, lost_calls
 from . import effects as ef
 from . import events as ev
 from . import messages as ms
@@ -210,7 +210,7 @@ def _wake(step: Step) -> None:
 def _may_need_goal_check(step: Step) -> bool:
     """Return whether the run's `done_when` may have to be called again, although no node has to run."""
     # A revert brings other results, and more money lets a postponed check call its model.
-    has_changed = any(isinstance(event, ev.VersionCommitted | ev.BudgetRaised) for event in step.events)
+    has_changed = any(isinstance(event, ev.VersionCommitted | ev.BudgetRaised | ev.OptionsSet) for event in step.events)
     return has_changed and attempts.may_meet_goal(step.state)
 
 
@@ -253,6 +253,7 @@ def _start(step: Step, m: ms.StartRun) -> None:
         tool_policy=m.tool_policy, tool_credits=m.tool_credits, earlier_actions=m.earlier_actions,
         known=m.known, fence=m.fence, defined_in=m.defined_in, models=m.models, goal=m.goal, dry_run=m.dry_run,
         queue=m.queue, reloads=m.reloads, subgraphs=m.subgraphs, notes=m.notes, done_when=m.done_when,
+        awaits_options=m.awaits_options,
     )  # fmt: skip
     inherit(step, m.inherited)
     if not m.is_fork or step.state.lacks_plan:
@@ -528,6 +529,7 @@ def _feature_tables() -> Iterator[Mapping[type, Handler]]:
         ms.HooksReturned: agent_suspension.hooks_returned,
         ms.Reviewed: advice.record_review,
         ms.Called: agent_suspension.called,
+        ms.SetOptions: first_options.set_options,
         ms.SetToolPolicy: tool_votes.set_tool_policy,
     }
     yield {  # model calls

@@ -176,6 +176,20 @@ class RunStarted(Event):
     notes: FrozenDict[tuple[NodeNote, ...]] = field(default=FrozenDict(), kw_only=True)  # of a fork, by node
 
     done_when: DoneWhen | None = field(default=None, kw_only=True)
+    awaits_options: bool = field(default=False, kw_only=True)  # a question has started it: see `OptionsSet`
+
+
+@record
+class OptionsSet(Event):
+    """The first `lab.live` has given its options to a run that a question had started."""
+
+    by: str
+    policy: Policy
+    tool_policy: Policy | None = None
+    schedule: str = "ready"
+    budget: Budget | None = None
+    goal: str = ""
+    done_when: DoneWhen | None = None
 
 
 @record
@@ -1127,7 +1141,7 @@ AnyEvent = (
     | SpendingAllowed | SpendingExpected | SpendingHeld | TrialProgressed | VoterAdded
     | CallReferred | ChangeReferred | RequestReplaced | RulesChanged | VoteHandedOver
     | ToolPolicySet | RequestAnswered | EvaluationPlaced | CaseRated | CasesChecked | ChecksSet
-    | ChangeWentWrong | OutcomeRecorded
+    | ChangeWentWrong | OutcomeRecorded | OptionsSet
     | CaseEnded | CaseRetried | CasesAdded | CasesArchived | CasesLeased | CasesMoved
     | LoadDue | PollRequested | PollStarted | ProbeDue | QueueTermsSet | StageEnded | WalkerChanged
     | CaseListens | CaseReceived | DeadlinesPassed | ListenerLeft | MessagesPassedOver | StepsRepeated
@@ -1141,7 +1155,7 @@ UNHOOKED = (
     ActionAdopted, CasesMatched, ItemsReturned, KeysRenamed, MatchClosed, CaseRated, CasesChecked, ChecksSet,
     ActionsInherited, ActionsReleased, NodeParked, NodeUnparked, SlotAwaited, StepEnded, StepReached, StepsDropped,
     ItemsReported, HoldBegan, HoldAnswered, HoldEnded, CallsReserved, ModelCalled, CallRefused, StudyCharged, ModelsSet,
-    ProposalRenamed,
+    ProposalRenamed, OptionsSet,
     RequestReplaced, VoteHandedOver, NodePaced, ToolPolicySet, PollRequested, PollStarted, ProbeDue,
     CaseListens, CaseReceived, DeadlinesPassed, ListenerLeft, MessagesPassedOver, StepsRepeated,
     CaseRetried, CasesAdded, CasesArchived, CasesLeased, CasesMoved, LoadDue, QueueTermsSet, StageEnded, WalkerChanged,

@@ -203,6 +203,7 @@ def _run_started(state: RunState, event: ev.RunStarted) -> RunState:
         dry_run=event.dry_run,
         queue=None if event.queue is None else QueueState(event.queue, event.fence),
         day=begin_day(budget_of(event.budget), event.at, state.paid),
+        awaits_options=event.awaits_options,
     )
     for seat in event.seats:
         state = seated(state, seat, 0)
@@ -261,6 +262,23 @@ def _paused(state: RunState, event: ev.RunPaused) -> RunState:
 
 def _resumed(state: RunState, event: ev.RunResumed | ev.RunWoken) -> RunState:
     return state._replace(status=RunStatus.RUNNING, short=None)
+
+
+def _options_set(state: RunState, event: ev.OptionsSet) -> RunState:
+    tool_policy = ToolVote.of(event.tool_policy, event.policy).policy
+    if tool_policy != state.tool_policy:
+        state = evolve_proposals.tool_policy_set(state, ev.ToolPolicySet(event.seq, event.at, tool_policy, event.by))
+    state = state._replace(
+        awaits_options=False,
+        policy=event.policy,
+        budget=event.budget,
+        day=begin_day(event.budget, event.at, state.paid),
+        discussion=state.discussion._replace(goal=event.goal, done_when=event.done_when),
+    )
+    if event.schedule == state.schedule:
+        return state
+    ready = [name for name, rec in state.nodes.items() if rec.state is NodeState.READY and not rec.submitted]
+    return enqueue(state._replace(schedule=event.schedule), ready)  # each schedule has its own order
 
 
 def _budget_raised(state: RunState, event: ev.BudgetRaised) -> RunState:
@@ -666,6 +684,7 @@ Evolver = Callable[[RunState, Any], RunState]
 
 _EVOLVERS: dict[type, Evolver] = {
     ev.RunStarted: _run_started,
+    ev.OptionsSet: _options_set,
     ev.RunAttached: _run_attached,
     ev.RunPaused: _paused,
     ev.RunResumed: _resumed,

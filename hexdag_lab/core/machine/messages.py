@@ -106,6 +106,19 @@ class StartRun(_Sent):
     subgraphs: Subgraphs = field(default=FrozenDict(), kw_only=True)
     notes: FrozenDict[tuple[NodeNote, ...]] = field(default=FrozenDict(), kw_only=True)
     done_when: DoneWhen | None = field(default=None, kw_only=True)
+    awaits_options: bool = field(default=False, kw_only=True)
+
+
+@record
+class SetOptions(_Order):
+    """Give options to a run that awaits them. Without `policy`, it keeps its own. The reply says if it takes them."""
+
+    policy: Policy | None = None
+    tool_policy: Policy | None = None
+    schedule: str = "ready"
+    budget: Budget | None = None
+    goal: str = ""
+    done_when: DoneWhen | None = None
 
 
 @record
@@ -941,7 +954,7 @@ Message = (
     | StopNode | AllowSpending | ExpectSpending | SetModels | ReserveCall | CallsReported | AskRoom | ChargeStudy
     | ResultKept | PreviewMade | LookedUp | LeaseTaken | LeaseBusy | LeaseLost
     | VoterAbsent | AnswererAbsent | HooksReturned | ChargeExperimenter | Reviewed | Called | Slept | Tick | Dispatch
-    | RecordGoalCheck
+    | RecordGoalCheck | SetOptions
     | AgentQueued | SetToolPolicy | SetQueueTerms | AddCases | RetryCases | CancelCases | Poll | ArchiveCases
 )  # fmt: skip
 
@@ -956,5 +969,5 @@ COMMANDS: tuple[Any, ...] = (
     StartRun, Join, Propose, CastBallot, AnswerQuestion, TryOut, Judge, Withdraw, Pause, Resume, Finish, Want, Attach,
     Leave, MarkFiles, SubmitExperiment, EndStudy, ExperimenterAbsent, ExperimenterDone, StopExperiment,
     DiscardExperiment, ExperimenterIdle, WriteNote, FlagExperiment, UnflagExperiment, LeaveStudy, DecideColumn,
-    CountUses, SetToolPolicy, SetQueueTerms, AddCases, RetryCases, CancelCases, Poll,
+    CountUses, SetToolPolicy, SetQueueTerms, AddCases, RetryCases, CancelCases, Poll, SetOptions,
 )  # fmt: skip

@@ -251,6 +251,9 @@ class RunState(NamedTuple):
     arrivals: LayeredMap[int] = LayeredMap({})  #: proposal -> its place, from 1; calls of tools have none
     arrived: int = 0  #: the size of `arrivals`, since it takes long to count a `LayeredMap`
 
+    # -- Questions in cells
+    awaits_options: bool = False  #: whether a question has started the run, and no `lab.live` has taken it over
+
     @property
     def started(self) -> bool:
         return bool(self.versions)

@@ -3,20 +3,33 @@
 from __future__ import annotations
 
 import builtins
-from collections.abc import Mapping, Sequence
+import re
+from collections.abc import Iterable, Mapping, Sequence
 from difflib import get_close_matches
 from functools import partial
+from pathlib import Path
+from types import FunctionType, ModuleType
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from hexdag_lab.agents.model_config import EXAMPLE
 from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.wording import listed
 from hexdag_lab.core.dag.asked import is_question, own_inputs, question_task
+from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import Node, NodeSpec
+from hexdag_lab.core.dag.tasks import TEXT
 from hexdag_lab.core.machine.history import divergence_of
+from hexdag_lab.core.votes.policy import Policy
+from hexdag_lab.lab import runs
 from hexdag_lab.lab.connection.connection import Connection
+from hexdag_lab.lab.pull.notebook_json import cells_of
+from hexdag_lab.lab.run_index import checked_id
+from hexdag_lab.runtime.journal import store_schema
 
-from .live_graph import LiveGraph, graphs_of
+from .defining_file import this_notebook
+from .live_graph import REPEAT_AT_ONCE, LiveGraph, graphs_of, only_questions_error
+from .own_run import own_run
 from .question_values import check_value, kept_value
 from .questions import AnsweringRun, AskedQuestion, questions_in
 
@@ -37,10 +50,9 @@ def draft(
     shell: InteractiveShell, connection: Connection, name: str, names: Sequence[str], text: str, agent: str | None
 ) -> Draft:
     """Return the question of a cell, or raise `Refused`. `names` are those in its brackets. This starts no run."""
-    _check_name(shell, name, names)
+    _check_name(shell, name, names, text)
     taker = _taker(connection, agent)
-    graph = live_graph_in(connection, shell)
-    nodes = {given: _node_named(shell.user_ns, graph, given) for given in names}
+    nodes = {given: _node_named(shell, connection, given) for given in names}
     spec = question_task(name, text, taker, nodes)
     values = {variable: shell.user_ns[variable] for variable in own_inputs(spec)}
     for variable, value in values.items():
@@ -59,7 +71,7 @@ def submit(question: Draft, graph: LiveGraph, run: AnsweringRun) -> None:
     graph.update()
 
 
-def _check_name(shell: InteractiveShell, name: str, names: Sequence[str]) -> None:
+def _check_name(shell: InteractiveShell, name: str, names: Sequence[str], text: str) -> None:
     rename = "give the question another name"
     if name in names:
         raise Refused(f"{name} names itself as an input", rule="question-name", fix=rename)
@@ -68,9 +80,21 @@ def _check_name(shell: InteractiveShell, name: str, names: Sequence[str]) -> Non
     if name in shell.user_ns and not isinstance(shell.user_ns[name], AskedQuestion):
         problem = f"{name} is a variable that holds no question, and would be overwritten"
         raise Refused(problem, rule="question-name", fix=f"{rename}, or run `del {name}` first")
-    if questions_in(shell).is_in_other_cell(name):
+    if _is_in_other_cell(shell, name, text):
         fix = f"{rename}; if that cell is gone, run `del {name}` first"
         raise Refused(f"another cell already asks a question named {name}", rule="question-name", fix=fix)
+
+
+def _is_in_other_cell(shell: InteractiveShell, name: str, text: str) -> bool:
+    questions = questions_in(shell)
+    if questions.running is not None or name not in shell.user_ns:
+        return questions.is_in_other_cell(name)
+    # Without ids, as under nbclient, only the saved notebook can tell a second cell from an edit.
+    sources = ("".join(cell.get("source", "")).strip() for cell in cells_of(Path(this_notebook())))
+    cells = (source.partition("\n") for source in sources)
+    texts = {body.strip() for line, _, body in cells if re.match(rf"%%ask\b.*\s{name}\s*\(", line)}
+    earlier_text = shell.user_ns[name].spec.params[TEXT]
+    return earlier_text != text and {earlier_text, text} <= texts
 
 
 def live_graph_in(connection: Connection, shell: InteractiveShell) -> LiveGraph | None:
@@ -78,9 +102,52 @@ def live_graph_in(connection: Connection, shell: InteractiveShell) -> LiveGraph 
     return next((graph for graph in reversed(graphs_of(connection)) if graph.shell is shell), None)
 
 
+def start_run(shell: InteractiveShell, connection: Connection, policy: Policy, tool_policy: Policy | None) -> LiveGraph:
+    """Start or continue the run that `lab.live()` would return, and let it follow only the questions."""
+    run_id, shipping = checked_id(own_run(connection, shell)), connection.shipping
+    if _exists(connection, run_id):
+        runs.attach(connection, run_id)
+    else:
+        connection.must_be_led("start a run")
+        runs.start(
+            connection,
+            Dag.of(),
+            run_id=run_id,
+            inputs=FrozenDict(),
+            schedule="ready",
+            policy=shipping.policy(policy),
+            tool_policy=None if tool_policy is None else shipping.policy(tool_policy),
+            budget=None,
+            defined_in=this_notebook(),
+            awaits_options=True,
+        )
+    return LiveGraph(connection, run_id, repeat=REPEAT_AT_ONCE, take_over=False, inputs=None, only_questions=True)
+
+
+def _exists(connection: Connection, run_id: str) -> bool:
+    return connection.in_store(lambda store: store.get(store_schema.summary(run_id))) is not None
+
+
+def analysts_of(connection: Connection) -> list[str]:
+    """Return the names of a lab's agents that compute."""
+    return [agent.id for agent in connection.agents.values() if getattr(agent.run, "computes", False) is True]
+
+
+def possible_inputs(shell: InteractiveShell, connections: Iterable[Connection]) -> list[str]:
+    """Return the user's variables that may hold data or a node, and the nodes of the live runs."""
+    graphs = filter(None, (live_graph_in(connection, shell) for connection in connections))
+    nodes = {name for graph in graphs for name in graph.feed.state.dag}
+    variables = {
+        name
+        for name, value in list(shell.user_ns.items())
+        if shell.user_ns_hidden.get(name) is not value and not isinstance(value, ModuleType | FunctionType | type)
+    }
+    return sorted(name for name in nodes | variables if not name.startswith("_"))
+
+
 def _taker(connection: Connection, wanted: str | None) -> str:
     """Return the agent that gets the question."""
-    analysts = [agent.id for agent in connection.agents.values() if getattr(agent.run, "computes", False) is True]
+    analysts = analysts_of(connection)
     if not analysts:
         raise Refused("the lab has no agent that computes", rule="agent", fix=f"run this line first:\n{ADD_ANALYST}")
     choices = " or ".join(f"--agent {analyst}" for analyst in analysts)
@@ -92,13 +159,15 @@ def _taker(connection: Connection, wanted: str | None) -> str:
     return wanted or analysts[0]
 
 
-def _node_named(namespace: Mapping[str, Any], graph: LiveGraph | None, name: str) -> str | None:
+def _node_named(shell: InteractiveShell, connection: Connection, name: str) -> str | None:
     """Return the node that a name in the brackets stands for; None if it is a variable with a value."""
+    namespace, graph = shell.user_ns, live_graph_in(connection, shell)
     value = namespace.get(name)
     is_node = isinstance(value, Node | NodeSpec)
     if name in namespace and not is_node:
         return None
-    nodes = {} if graph is None else graph.feed.state.dag.nodes
+    run_id = own_run(connection, shell) if graph is None else graph.run_id
+    nodes = connection.read(run_id).dag.nodes if _exists(connection, run_id) else {}
     if not is_node and name not in nodes and (graph is None or name not in graph.defined):
         variables = [variable for variable in namespace if not variable.startswith("_")]
         guesses = get_close_matches(name, [*variables, *nodes], n=1)
@@ -106,8 +175,7 @@ def _node_named(namespace: Mapping[str, Any], graph: LiveGraph | None, name: str
         raise Refused(f"there is no variable or node {name}", rule="unknown-variable", fix=fix)
     is_asked = isinstance(value, AskedQuestion) if is_node else name in nodes and is_question(nodes[name])
     if not is_asked and (graph is None or graph.only_questions):
-        problem = f"{name} is a node, and the run has only the questions until you call lab.live()"
-        raise Refused(problem, rule="not-followed", fix="run `run = lab.live()` first, which runs all nodes")
+        raise only_questions_error(name)
     return str(value.name) if isinstance(value, Node | NodeSpec) else name
 
 

@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from hexdag_lab.core.base import screens
 from hexdag_lab.core.base.errors import HexdagError, Refused
 from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.asked import own_inputs
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.code.display import text_diff
 from hexdag_lab.core.dag.code.identity.function_code import Code
@@ -56,6 +57,7 @@ if TYPE_CHECKING:
     from IPython.core.interactiveshell import ExecutionInfo, ExecutionResult, InteractiveShell
 
 IDLE = 1.0  #: seconds without a cell until the graph is updated
+LOOK_AGAIN = 1.0  #: seconds between two looks at a question that still works on earlier data
 REPEAT_AT_ONCE = 30.0  #: seconds of work that a cell may repeat without asking
 TAKEN_BACK = (
     "run {run} had taken {names} from an earlier cell; as an idea, that is taken back. "
@@ -190,6 +192,7 @@ class LiveGraph(FollowingRun):
         self.on_cell: Callable[[list[str]], None] = lambda names: None
         self._lock, self._updating = threading.RLock(), 0  # the thread that updates the graph, which also asks the run
         self._timer: threading.Timer | None = None
+        self._is_idle = False  # whether no cell runs
         self._definitions = definitions.definitions_in(self.shell)
         self.modules = loaded_modules.modules_in(self.shell)
         self.modules.look()
@@ -277,9 +280,10 @@ class LiveGraph(FollowingRun):
     # -- cells
 
     def _cell_begins(self, info: ExecutionInfo) -> None:
-        if self._timer is not None:
-            self._timer.cancel()
         with self._lock:
+            self._is_idle = False
+            if self._timer is not None:
+                self._timer.cancel()
             self.taken.cell_begins(str(info.raw_cell), self.shell.user_ns)
             self.modules.look()
             self._definitions.cell_begins(info, deleted_cells(self.shell))
@@ -295,6 +299,7 @@ class LiveGraph(FollowingRun):
     def _cell_ended(self, result: ExecutionResult | None) -> None:
         """Look for new or edited nodes after a cell, and update the graph now or once the notebook is idle."""
         with self._lock:
+            self._is_idle = True
             self._definitions.cell_ended(ran=result is None or result.error_before_exec is None)
             if self._inputs is not None:
                 self._inputs.cell_ended()
@@ -306,9 +311,14 @@ class LiveGraph(FollowingRun):
         if not self._wanted:  # no node will run, so there is no reason to wait for further cells
             self.update()
         else:
-            self._timer = threading.Timer(IDLE, self.update)
-            self._timer.daemon = True
-            self._timer.start()
+            self._update_when_idle(IDLE)
+
+    def _update_when_idle(self, seconds: float) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+        self._timer = threading.Timer(seconds, self.update)
+        self._timer.daemon = True
+        self._timer.start()
 
     def _scan(self) -> None:
         """Look for the notebook's nodes, and note those whose cells have run."""
@@ -383,8 +393,11 @@ class LiveGraph(FollowingRun):
         def left() -> float | None:
             return None if give_up is None else max(0.0, give_up - time.monotonic())
 
+        is_question = isinstance(self.shell.user_ns.get(name), AskedQuestion)
+        if self.only_questions and refresh and not is_question:
+            raise only_questions_error(name)
         with self._lock:
-            self._wanted.update([name] if refresh else [])
+            self._wanted.update([name] if refresh and not self._was_removed(name) else [])
         self.update()
         if self._asked is not None:
             wait(self.feed, partial(self._is_decided, self._asked[0], name), left(), self._needed)
@@ -397,6 +410,9 @@ class LiveGraph(FollowingRun):
             value = awaited_result(self._connection, self.run_id, name, left())
         warn_of_outdated(self.view, [name])
         return value
+
+    def _was_removed(self, name: str) -> bool:
+        return name in self.questions and name in self.sync.rewritten and name not in self.feed.state.dag
 
     def why_missing(self, name: str) -> Refused:
         """Return the error for a node whose cell is not in the graph."""
@@ -449,6 +465,8 @@ class LiveGraph(FollowingRun):
             finally:
                 self._updating = 0
             self.on_sync()
+            if self.deferred and self.questions and self._is_idle:
+                self._update_when_idle(LOOK_AGAIN)  # a question's cell shows its new answer without another cell
 
     def _sync_dry_run(self) -> GraphSync:
         """Sync a dry run's graph, and again for nodes that have finished stale in the meantime."""
@@ -478,7 +496,7 @@ class LiveGraph(FollowingRun):
             graph_updates.graph_update,
             state,
             inputs=with_own_inputs(state, inputs, {name: one.origin[0] for name, one in self.defined.items()}),
-            merged=partial(approved_cells.merged, shipping=self._connection.shipping),
+            merged=self._merged,
             renewed=others.renewed,
             agreed=self._agreed,
         )
@@ -529,6 +547,12 @@ class LiveGraph(FollowingRun):
             others.reloadable,
         )
 
+    def _merged(self, past: history.Divergence, cell: NodeSpec) -> NodeSpec | None:
+        """Return the node for a cell that differs from the graph. A removed question comes back if its cell runs."""
+        if cell.name in self.questions and cell.name in self._wanted and past.approved is None:
+            return cell
+        return approved_cells.merged(past, cell, self._connection.shipping)
+
     def _held_for_retry(self, state: RunState, change: Changeset) -> dict[str, NodeSpec]:
         """The changed nodes that await a retry and that no cell has asked for."""
         # New code starts a failed node again, so a corrected key stays out until a retry or a cell asks for it.
@@ -549,7 +573,9 @@ class LiveGraph(FollowingRun):
         state = self.feed.state
         in_place = self._inputs.changed if self._inputs else ()  # like a changed constant, this only marks results
         inputs = readers(state.dag, state.inputs, found.change)
-        inputs_changed = {node for node, name in inputs.items() if node in self.defined and name not in in_place}
+        answered = (node for node in inputs if state.dag.nodes[node].answer is not None)  # these call no model
+        runnable = {*self.defined, *answered}
+        inputs_changed = {node for node, name in inputs.items() if node in runnable and name not in in_place}
         wanted = self._wanted | inputs_changed
         if state.dry_run:  # an agent's prompt and tools are mostly in other cells than its node
             wanted.update(name for name in found.change.changed if not _may_be_own_doing(state, found.change, name))
@@ -560,6 +586,7 @@ class LiveGraph(FollowingRun):
             edited=found.edited,
             retried=self._retried,
             undefined=set(self._lacking()[0]),
+            questions=self.questions.keys(),
             most_seconds=self._repeat,
             now=time.time(),
             same_files=lambda rec: not file_check.changed_file(self._connection, rec),
@@ -643,10 +670,16 @@ def _may_be_own_doing(state: RunState, change: Changeset, name: str) -> bool:
 
 def _wired_as_in(dag: Dag, cell: definitions.DefinedNode) -> NodeSpec:
     """Return a cell's node with the `inputs` that a proposal has given it, since a decorator cannot state them."""
-    is_spec = any(isinstance(part, NodeSpec) for part in cell.origin)
-    if is_spec or cell.spec.name not in dag:
+    is_spec = any(isinstance(part, NodeSpec | AskedQuestion) for part in cell.origin)
+    if is_spec or cell.spec.name not in dag or own_inputs(dag.nodes[cell.spec.name]):
         return cell.spec
     return cell.spec.with_inputs_of(dag.nodes[cell.spec.name])
+
+
+def only_questions_error(node: str) -> Refused:
+    """Return the error for a cell that needs a node before the notebook has called `lab.live`."""
+    problem = f"{node} is a node, and the run has only the questions until you call lab.live()"
+    return Refused(problem, rule="not-followed", fix="run `run = lab.live()` first, which runs all nodes")
 
 
 def _not_in_graph(name: str, sync: GraphSync) -> Refused:

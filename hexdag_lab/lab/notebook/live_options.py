@@ -8,6 +8,7 @@ from dataclasses import replace
 from typing import Any
 
 from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.options import exact
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.state import RunState
@@ -17,13 +18,15 @@ from hexdag_lab.core.votes.policies.custom import named, own_parts
 from hexdag_lab.core.votes.policies.presets import policy_of, tool_policy_of
 from hexdag_lab.core.votes.policy import Policy
 from hexdag_lab.lab.connection.connection import Connection
-from hexdag_lab.lab.done_when import digest_of_check
-from hexdag_lab.lab.inputs import checked_goal
+from hexdag_lab.lab.done_when import digest_of_check, ship_done_when
+from hexdag_lab.lab.inputs import check_start, checked_goal
 
 
 def apply_options(connection: Connection, run_id: str, options: Mapping[str, Any]) -> list[str]:
     """Give a run the options that it can still take, and return warnings about the rest."""
     state = connection.feed(run_id).state
+    if state.awaits_options and _give_first_options(connection, run_id, options):
+        return []
     ignored = [name for name, value in options.items() if value is not None and _differs(state, name, value)]
     remarks = []
     if "tool_policy" in ignored and (policy := tool_policy_of(options["tool_policy"])) is not None:
@@ -45,6 +48,30 @@ def apply_options(connection: Connection, run_id: str, options: Mapping[str, Any
     return remarks
 
 
+def _give_first_options(connection: Connection, run_id: str, options: Mapping[str, Any]) -> bool:
+    """Give all options to a run that a question has started. Return whether it has taken them."""
+    shipping, schedule, budget = connection.shipping, options.get("schedule", "ready"), options.get("budget")
+    if unknown := options.keys() - {"inputs", "policy", "tool_policy", "schedule", "budget", "goal", "done_when"}:
+        raise TypeError(f"live got an unexpected keyword argument {min(unknown)!r}")
+    check_start(Dag.of(), {}, schedule, ())
+    policy, tool_policy = options.get("policy"), tool_policy_of(options.get("tool_policy"))
+    message = ms.SetOptions(
+        time.time(),
+        connection.owner.id,
+        policy=None if policy is None else shipping.policy(policy_of(policy)),
+        tool_policy=None if tool_policy is None else shipping.policy(tool_policy),
+        schedule=schedule,
+        budget=None if budget is None else _as_budget(budget),
+        goal=checked_goal(options.get("goal")),
+        done_when=ship_done_when(shipping, options.get("done_when")),
+    )
+    return bool(connection.command(run_id, message))
+
+
+def _as_budget(value: Any) -> Budget:
+    return value if isinstance(value, Budget) else Budget(cost=exact(value, "budget"))
+
+
 def _differs(state: RunState, name: str, value: Any) -> bool:
     """Whether the option `name=value` asks for something other than the run has."""
     match name:
@@ -62,7 +89,7 @@ def _differs(state: RunState, name: str, value: Any) -> bool:
         case "tool_policy":
             return not _is_same_policy(tool_policy_of(value), state.tool_policy)
         case "budget":
-            budget = value if isinstance(value, Budget) else Budget(cost=exact(value, "budget"))
+            budget = _as_budget(value)
             limits = state.budget or Budget()
             if state.day is not None:  # without the increases for today
                 limits = replace(limits, cost=state.day.cost)

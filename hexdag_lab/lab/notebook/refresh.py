@@ -47,6 +47,7 @@ def refresh(
     edited: Set[str],
     retried: Collection[str],
     undefined: Set[str] = frozenset(),
+    questions: Set[str] = frozenset(),
     most_seconds: float,
     now: float,
     same_files: Callable[[NodeRecord], bool],
@@ -60,7 +61,8 @@ def refresh(
         edited: The nodes that the change itself edits. They are wanted too, and give up a value that was set by hand.
         retried: The nodes that run again if they have failed.
         undefined: The nodes that no cell defines any more, as after a rename.
-        most_seconds: Nothing runs again if that would repeat this many seconds of work.
+        questions: The nodes of cells with `%%ask`. They run again however long that takes.
+        most_seconds: Nothing else runs again if that would repeat this many seconds of work.
         now: The time, in unix seconds.
         same_files: Whether the files of a result are as they were.
     """
@@ -82,6 +84,8 @@ def refresh(
     failed = {name for name in retried if name in dag and records[name].state is NodeState.FAILED} - replaced - done
     roots = (old & scope & (done | (running & replaced))) | failed
     guarded = {name: why for name in scope if (why := _guard(state, dag, name, records[name], name in edited))}
+    for name in questions & edited:  # its agent is told of the actions that it has taken
+        guarded.pop(name, None)
     for name in (undefined & scope) - wanted:
         if state.ledger.account(name).totals.calls and dag.below(name) <= undefined:
             guarded[name] = "no cell defines it, and it calls a model"
@@ -89,15 +93,17 @@ def refresh(
     again = first | (dag.below(*first, without=guarded.keys()) & scope & done)
     reached = roots.union(*map(dag.dependents, again))
     held = {name: why for name, why in sorted(guarded.items()) if name in reached and name in done | running}
-    work = {name: _seconds(records[name], now) for name in again}
-    for name in again & replaced:
+    work = {name: _seconds(records[name], now) for name in again - questions}
+    for name in (again & replaced) - questions:
         work[name] = max(work[name], _seconds_for_all_items(state, name, records[name]))
     if state.dry_run:  # time spent waiting for a model is guarded by its price
         work = {name: took for name, took in work.items() if not state.ledger.account(name).totals.cost}
     seconds = sum(work.values())
     if seconds >= most_seconds:
-        held |= {name: _cost(dag, name, work) for name in sorted(first - failed)}
-        again = set()
+        slow = again - questions
+        again -= slow | dag.below(*slow)
+        first |= {down for name in again for down in dag.dependents(name)} & slow
+        held |= {name: _cost(dag, name, work) for name in sorted(first - failed - again)}
 
     # A node that waits now may have started with its old code by the time that the change is applied.
     unstarted = (edited | replaced if state.dry_run else edited) - done - running
@@ -113,7 +119,7 @@ def refresh(
     late = (old | dag.below(*again)) & scope & running - replaced  # they work on an old input
     for name in _started_anyway(state, dag, change):
         held.pop(name, None)
-    return Refresh(change, held, deferred=bool(late), seconds=0.0 if again else seconds)
+    return Refresh(change, held, deferred=bool(late), seconds=seconds if seconds >= most_seconds else 0.0)
 
 
 def _started_anyway(state: RunState, dag: Dag, change: Changeset) -> set[str]:

@@ -91,7 +91,7 @@ def _load_policy_classes(message: ms.Message, shipping: Shipping) -> None:
     """Load the user's own classes in the policies that a message brings, so that the core can count votes."""
     if isinstance(message, ms.Propose) and isinstance(rules := message.steers, NewRules):
         shipping.know(rules.policy, rules.tool_policy)
-    elif isinstance(message, ms.StartRun):
+    elif isinstance(message, ms.StartRun | ms.SetOptions):
         shipping.know(message.policy, message.tool_policy)
 
 

@@ -10,14 +10,9 @@ from IPython.core.error import UsageError
 from IPython.core.magic import no_var_expand
 
 from hexdag_lab.core.base.errors import HexdagError
-from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.code.syntax import tree_or_none
-from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.lab.lab import Lab, connection_of, open_labs
 from hexdag_lab.lab.notebook import asking
-from hexdag_lab.lab.notebook.defining_file import this_notebook
-from hexdag_lab.lab.notebook.live_graph import REPEAT_AT_ONCE, LiveGraph
-from hexdag_lab.lab.notebook.own_run import own_run
 from hexdag_lab.lab.notebook.questions import watch_cells
 from hexdag_lab.lab.run import run_following
 
@@ -67,15 +62,15 @@ def _lab_of(shell: Any) -> Lab:
     return labs[-1]
 
 
-def _start_run(lab: Lab, shell: Any) -> LiveGraph:
-    """Start or continue the run that `lab.live()` would return, and let it follow only the questions."""
-    connection = connection_of(lab)
-    run_id = own_run(connection, shell)
-    if run_id in {row.id for row in lab.runs()}:
-        lab.attach(run_id)
-    else:
-        lab._start(Dag.of(), this_notebook(), run_id=run_id, inputs=FrozenDict())
-    return LiveGraph(connection, run_id, repeat=REPEAT_AT_ONCE, take_over=False, inputs=None, only_questions=True)
+def complete(shell: Any, event: Any) -> list[str]:
+    """Return the completions in the magic's line: the option, its agents, and the names that a question can take."""
+    before = event.text_until_cursor.removesuffix(event.symbol)
+    connections = [connection_of(lab) for lab in open_labs()]
+    if re.search(r"--agent[\s=]+$", before):
+        return [agent for connection in connections for agent in asking.analysts_of(connection)]
+    if before.count("(") > before.count(")"):
+        return asking.possible_inputs(shell, connections)
+    return ["--agent"]
 
 
 def register(shell: Any) -> None:
@@ -109,8 +104,11 @@ def register(shell: Any) -> None:
             raise UsageError("%%ask: the question is empty; write it in the lines below %%ask")
         try:
             lab = _lab_of(shell)
-            question = asking.draft(shell, connection_of(lab), asked.name, asked.names, cell.strip(), asked.agent)
-            graph = asking.live_graph_in(connection_of(lab), shell) or _start_run(lab, shell)
+            connection = connection_of(lab)
+            question = asking.draft(shell, connection, asked.name, asked.names, cell.strip(), asked.agent)
+            graph = asking.live_graph_in(connection, shell) or asking.start_run(
+                shell, connection, lab.policy, lab.tool_policy
+            )
             run = run_following(graph)
             asking.submit(question, graph, run)
         except HexdagError as error:
@@ -118,4 +116,5 @@ def register(shell: Any) -> None:
         show_question(run, asked.name)
 
     watch_cells(shell)
+    shell.set_hook("complete_command", complete, str_key="%%ask")
     shell.register_magic_function(ask, "cell", "ask")

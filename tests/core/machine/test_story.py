@@ -148,6 +148,10 @@ SENTENCES = [
         ev.ToolPolicySet(1, 0.0, HumanApproval(), "ada"),
         f"ada changed who decides later calls of tools: {HumanApproval()}",
     ),
+    (
+        ev.OptionsSet(1, 0.0, "ada", HumanApproval()),
+        f"ada gave the run its options, and the policy is {HumanApproval()}",
+    ),
     (ev.ModelsSet(1, 0.0, Models(), "ada"), "ada changed the prices or settings for calls of models"),
     (ev.RunResumed(1, 0.0, "bob"), "bob resumed the run"),
     (ev.RunFinished(1, 0.0, RunStatus.SUCCEEDED), "the run ended: SUCCEEDED"),

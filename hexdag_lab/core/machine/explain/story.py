@@ -279,6 +279,8 @@ def _about_run(event: ev.AnyEvent, node: str | None) -> str:  # noqa: C901
             return ""
         case ev.SpendingAllowed():
             return f"{event.by} lets {_names(event.nodes)} go on"
+        case ev.OptionsSet():
+            return f"{event.by} gave the run its options, and the policy is {event.policy}"
         case ev.ToolPolicySet():
             return f"{event.by} changed who decides later calls of tools: {event.tool_policy}"
         case ev.ModelsSet():
