@@ -313,7 +313,7 @@ def test_live_with_another_name_warns_that_the_questions_stay_behind(asking):
 
 
 def test_under_another_policy_a_question_waits_for_its_vote(asking):
-    asking.cells("lab.add_agent(hx.HumanAgent('marie'))\nrun = lab.live(policy=hx.Quorum(2))", TOTAL, DOUBLE)
+    asking.cells("lab.add_agent(hx.HumanAgent('marie'))\nrun = lab.live(policy=hx.HumanApproval())", TOTAL, DOUBLE)
     assert asking.get("list(run.dag), len(lab.inbox())") == ([], 1)
     asking.cell("lab.inbox()[0].vote('marie', 'approve')")
     assert asking.get("sorted(run.dag)") == ["double", "total"]
