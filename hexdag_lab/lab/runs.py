@@ -82,6 +82,7 @@ def start(
     subgraphs: Subgraphs | None = None,
     notes: Mapping[str, tuple[NodeNote, ...]] | None = None,
     done_when: DoneWhen | None = None,
+    awaits_options: bool = False,
 ) -> str:
     """Start a run of a shipped graph, and return its id.
 
@@ -107,8 +108,11 @@ def start(
     with suppress(SchemaError):  # only invited assistants need it, and `invite` warns
         share_catalog(connection)
     tool_vote = ToolVote.of(tool_policy, policy)
-    trust = Trust().after(_lessons(connection)) if policy.learns() or tool_vote.learns() else Trust()
-    tool_credits = connection.run(credits_of(connection.store)) if tool_vote.earned_trust else FrozenDict()
+    may_learn = awaits_options or policy.learns() or tool_vote.learns()
+    trust = Trust().after(_lessons(connection)) if may_learn else Trust()
+    tool_credits = (
+        connection.run(credits_of(connection.store)) if awaits_options or tool_vote.earned_trust else FrozenDict()
+    )
     connection.client.desk.catalog = connection.catalog
     while True:
         id_ = run_id or connection.run(free_id(connection.store))
@@ -131,6 +135,7 @@ def start(
             inherited=inherited,
             goal=goal,
             done_when=done_when,
+            awaits_options=awaits_options,
             is_fork=is_fork,
             dry_run=dry_run,
             queue=queue,
