@@ -13,6 +13,7 @@ from hexdag_lab.core.base.errors import Refused, SchemaError
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.wording import first_few
 from hexdag_lab.core.dag.answer_places import misplaced_node
+from hexdag_lab.core.dag.asked import own_inputs
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.notes import NodeNote
@@ -220,11 +221,23 @@ def change_of_inputs(connection: Connection, state: RunState, inputs: Mapping[st
     if not isinstance(inputs, Mapping):
         raise TypeError(f"inputs must be values by name, as in inputs={{'sales': april}}, not {type(inputs).__name__}")
     values = {composed(str(name)): value for name, value in inputs.items()}
+    keys_by_name = _input_keys(state)
     for name in values:
-        if name not in state.inputs:
+        if name not in keys_by_name:
             raise SchemaError(f"run {state.run} has no input {name!r}; {_how_to_give(state, name)}")
-    new_inputs = {name: connection.shipping.keep(value) for name, value in values.items()}
+    new_inputs: dict[str, ValueRef] = {}
+    for name in sorted(values, key=lambda name: "." in name):  # "drop.sales" wins over "sales"
+        new_inputs |= dict.fromkeys(keys_by_name[name], connection.shipping.keep(values[name]))
     return replace(Changeset.on(state.dag), inputs=differing(state.inputs, {**state.inputs, **new_inputs}))
+
+
+def _input_keys(state: RunState) -> dict[str, list[str]]:
+    """Return the inputs that each name stands for. That of a variable means the value of each question that took it."""
+    keys = {name: [name] for name in state.inputs}
+    for spec in state.dag.nodes.values():
+        for variable, key in own_inputs(spec).items():
+            keys.setdefault(variable, []).append(key)
+    return keys
 
 
 def _how_to_give(state: RunState, name: str) -> str:
@@ -232,7 +245,8 @@ def _how_to_give(state: RunState, name: str) -> str:
         return f"that is a node, so fork the run, and call set_result({name!r}, …) and run_stale() on the fork"
     if not state.inputs:
         return "it was started without inputs, so leave out inputs="
-    return f"choose among {first_few(sorted(state.inputs), MAX_LISTED)}"
+    names = sorted(_input_keys(state), key=lambda name: ("." in name, name))
+    return f"choose among {first_few(names, MAX_LISTED)}"
 
 
 def _notes_for_fork(rec: NodeRecord) -> tuple[NodeNote, ...]:

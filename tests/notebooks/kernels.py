@@ -91,6 +91,13 @@ class Kernel:
         """The error that a cell ends with."""
         return self.ended(self.start(code)).error
 
+    def completions(self, code: str) -> list[str]:
+        """What Tab offers at the end of a cell's text."""
+        request = self._client.complete(code)
+        while (reply := self._client.get_shell_msg(timeout=PATIENCE))["parent_header"]["msg_id"] != request:
+            continue
+        return list(reply["content"]["matches"])
+
     def ended(self, cell: Cell) -> Cell:
         self.until(lambda: cell.ended, f"the cell has ended; it printed {cell.text!r}")
         return cell

@@ -8,6 +8,7 @@ from functools import partial
 from pathlib import PurePath
 from typing import Any, NamedTuple
 
+from hexdag_lab.core.dag.asked import own_inputs
 from hexdag_lab.core.dag.code.display.text_diff import FunctionText
 from hexdag_lab.core.dag.code.secrets import masked
 from hexdag_lab.core.dag.code.source.definitions import Definition, NodeSource
@@ -171,7 +172,8 @@ def _deps(entry: Entry) -> frozenset[str]:
     """Return what a file has to name in `deps` or `after`. For a task, that includes the run's inputs."""
     spec = entry.spec
     unnamed = (wire.up for wire in entry.wires if spec.input_for(wire.param or "") != wire.up)
-    return frozenset([*unnamed, *run_inputs_of(spec)])
+    own = own_inputs(spec).values()  # a question's variables have other names in the run, so they need `inputs=`
+    return frozenset([*unnamed, *run_inputs_of(spec)]).difference(own)
 
 
 def _edges(name: str, dag: Dag) -> tuple[object, object]:
@@ -240,6 +242,7 @@ def _settings(spec: NodeSpec, source: NodeSource | None, dag: Dag) -> dict[Setti
         del options["version"]
     # In a file, a task names the run's inputs in its `deps`, and a function by its parameters.
     implied = [param for param in spec.further_inputs if is_task(spec) or spec.inputs[param] == param]
+    implied = [param for param in implied if spec.inputs[param] not in own_inputs(spec).values()]
     options["inputs"] = {param: name for param, name in spec.inputs.items() if param not in implied}
     found |= {Setting(name, False): value for name in options if (value := option_value(name, options[name]))}
     written = dict(source.options) if source else {}

@@ -37,6 +37,7 @@ from .cells import SourceCell, changed_cells
 from .changed_cells import FileEdit, cell_edits, module_edits, paired_edit
 from .commit_subject import authors_of, title_of_versions
 from .documents import Document
+from .header import with_header
 from .history import NodeHistory, histories
 from .hunks import unified
 from .interrupted import recover
@@ -120,7 +121,7 @@ def _pull_nodes(connection: Connection, state: RunState, target: Path, *, check:
     versions = tuple(sorted({number for merged in merges for number in merged.versions}))
     return Pulled(
         diff="".join(line for edit in edits.values() for line in _diff(edit.document.cells, edit.cells)),
-        message=commit_message(state, versions) if edits else "",
+        message=(commit_message(state, versions) or f"Keep the goal and the notes of {state.run}\n") if edits else "",
         left_out=tuple(dict.fromkeys(left_out)),
         notes=tuple(dict.fromkeys(notes)),
         kept=tuple(dict.fromkeys(name for merged in merges for name in merged.kept)),
@@ -229,7 +230,9 @@ def _merged(target: Path, nodes: Mapping[str, NodeHistory], state: RunState) -> 
         whole = Project(tuple(cell for document in documents for cell in document.cells))
         graph = without_study_cells(whole, nodes)
         merged = merge(graph, with_answers_as_functions(nodes, graph, goal), other_way=other_way)
-        project = with_cells_again(merged.project, (cell for cell in whole.cells if cell not in graph.cells))
+        is_changed = _texts(merged.project.cells) != _texts(graph.cells)
+        project = with_header(merged.project, state, is_changed=is_changed)
+        project = with_cells_again(project, (cell for cell in whole.cells if cell not in graph.cells))
         cells = {document.name: project.files.get(document.name, []) for document in documents}
         changed = [one for one in documents if _texts(one.cells) != _texts(cells[one.name])]
         _check_result(changed, cells)

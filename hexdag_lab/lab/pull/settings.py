@@ -271,7 +271,8 @@ def merge_edges(space: Workspace, history: NodeHistory, *, is_new: bool) -> None
         listing = [place for place in places if up in named[place]]
         change = _last_change(history, up)
         dag = last.version.dag
-        if up in last.deps and not listing and (is_new or not change.in_file):
+        is_missing = not listing and up not in _named_in_inputs(space, site)
+        if up in last.deps and is_missing and (is_new or not change.in_file):
             _link(space, name, up)
         elif up not in {*dag.dependencies(name), *last.deps} and listing:
             _unlink(space, name, up, listing[0])
@@ -280,6 +281,13 @@ def merge_edges(space: Workspace, history: NodeHistory, *, is_new: bool) -> None
                 raise Unwritable(f"its edge from {up} was removed, but its upstreams are computed; remove it by hand")
             continue
         space.taken.add(change.version.number)
+
+
+def _named_in_inputs(space: Workspace, site: NodeSite) -> list[object]:
+    """Return what a task's `inputs=` names, as in an exported file. It need not stand in `deps` too."""
+    written = keywords(site.place.node).get("inputs") if site.kind == "task" else None
+    inputs = written and space.sites.value(site.place.cell.file, written)
+    return list(inputs.values()) if isinstance(inputs, dict) else []
 
 
 def _last_change(history: NodeHistory, up: str) -> NodeRevision:

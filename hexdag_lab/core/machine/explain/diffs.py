@@ -9,6 +9,7 @@ from functools import partial
 from typing import Any
 
 from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.dag.cells import CELLS, Prompts, has_regions
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.code.display.export import ExportedModule, module_text
@@ -26,13 +27,13 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.studies.evolve_studies import study_of
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.runs.experiment import BASELINE, CONTROL
-from hexdag_lab.core.runs.inputs import taken
 from hexdag_lab.core.runs.pinned import SETTINGS
 from hexdag_lab.core.runs.run import Outcome
 from hexdag_lab.core.runs.value import ValueRef
 
 from .answers import exported_answer
 from .conversation import previous
+from .run_setup import needed_inputs, setup_lines
 
 
 def proposal_diff(
@@ -360,17 +361,26 @@ def version_code(state: RunState, number: int, *, earlier: FunctionText | None =
     """Return a module whose `dag` gives the results of a version. Its header lists what it lacks for that."""
     version = state.versions[number - 1]
     nodes = version.nodes if number < state.version else state.nodes
-    # A plan need not use all inputs of its run, and `lab.start` would refuse the others.
     as_function = partial(exported_answer, version.dag, version.inputs)
-    entries = [as_function(name, is_taken=lambda *_: False) or entry for name, entry in version.dag.entries.items()]
-    used = {name: version.inputs[name] for entry in entries for name in taken(entry, version.inputs)}
-    inputs = {name: value_text(name, kept) if is_json(kept) else "..." for name, kept in sorted(used.items())}
+    used = needed_inputs(state, version)
+    inputs = {name: value_text(name, kept) if is_json(kept) else "..." for name, kept in used.items()}
     lacks = [f"the input {name}: {version.inputs[name].size:,} bytes" for name, text in inputs.items() if text == "..."]
     lacks += [f"the input {name}: a secret" for name, text in inputs.items() if '"<hidden>"' in text]
     lacks += [f"the result that {one.by} has set for {name}" for name, one in set_by_hand(state, number).items()]
     lacks += [f"the older result of {name}: {rec.why_stale}" for name, rec in sorted(nodes.items()) if rec.why_stale]
+    goal = masked_words(state.discussion.goal)
+    if goal != state.discussion.goal:
+        lacks.append("a part of the goal: a secret")
     files = [path for rec in nodes.values() if rec.files for path in rec.files.paths]
     title = f"Version {number} of the run {state.run}."
     return module_text(
-        version.dag, title=title, inputs=inputs, lacks=lacks, files=files, earlier=earlier, as_function=as_function
+        version.dag,
+        title=title,
+        inputs=inputs,
+        lacks=lacks,
+        files=files,
+        earlier=earlier,
+        as_function=as_function,
+        goal=goal,
+        setup=setup_lines(state, version),
     )

@@ -82,6 +82,8 @@ def module_text(
     files: Iterable[str],
     earlier: FunctionText | None,
     as_function: AnswerAsFunction = lambda name, **_: None,
+    goal: str = "",
+    setup: Sequence[str] = (),
 ) -> ExportedModule:
     """Return a module that defines `dag`.
 
@@ -93,6 +95,8 @@ def module_text(
         files: The files that the nodes have read.
         earlier: Finds the functions of nodes that earlier releases have stored.
         as_function: Makes an ordinary function of an agent's answer. By default, its node stays a task.
+        goal: The run's goal, without keys.
+        setup: The lines of the docstring that follow its command.
     """
     upstream_first = sorted(dag, key=lambda name: (dag.level(name), natural(name)))
     entries = _with_answers_as_functions([dag.entries[name] for name in upstream_first], as_function)
@@ -106,13 +110,16 @@ def module_text(
     if inputs:
         items = [f"{quoted(name)}: {text}" for name, text in sorted(inputs.items())]
         statements.append(bracketed("inputs = {", items, "}", depth=0))
+    goal_variable = project.free_name("goal") if goal else ""
+    if goal:
+        statements.append(f"{goal_variable} = {quoted(goal)}")
 
+    command = start_command("dag", "inputs" if inputs else "", goal_variable)
     docstring = _docstring(
-        title,
+        [title, "", f"{HOW_TO_RUN}: {command}", *setup],
         lacks=[*project.lacks, *clients_lack, *_not_stored(sources), *lacks],
         packages=project.packages(),
         files=sorted(set(files)),
-        has_inputs=bool(inputs),
     )
     text = "\n\n\n".join([f"{docstring}\n\n{_LAZY_ANNOTATIONS}", *project.blocks(), *statements]) + "\n"
     if not clients_lack:
@@ -199,23 +206,25 @@ def _has_default_wires(entry: Entry, dag: Dag) -> bool:
     return wire(entry.spec, upstreams, dag.__contains__) == entry.wires
 
 
-def _docstring(
-    title: str, *, lacks: Sequence[str], packages: Sequence[str], files: Sequence[str], has_inputs: bool
-) -> str:
+def start_command(dag: str, inputs: str, goal: str) -> str:
+    """Return the call that runs a graph. Each argument is an expression; an empty one is left out."""
+    options = [f"{name}={value}" for name, value in (("inputs", inputs), ("goal", goal)) if value]
+    return f"lab.start({', '.join([dag, *options])}).wait()"
+
+
+def docstring_line(text: str) -> str:
+    """Escape a line, so that no backslash or quote in a user's text can end the docstring."""
+    return safe_line(text).replace("\\", "\\\\").replace('"""', r"\"\"\"")
+
+
+def _docstring(head: Sequence[str], *, lacks: Sequence[str], packages: Sequence[str], files: Sequence[str]) -> str:
     """Return the docstring of the exported file: how to run it, what it needs, and what it lacks."""
-    start = "lab.start(dag, inputs=inputs)" if has_inputs else "lab.start(dag)"
-    lines = [
-        title,
-        "",
-        f"{HOW_TO_RUN}: {start}.wait()",
-        f"It needs the packages {', '.join(packages)}.",
-    ]
+    lines = [*head, f"It needs the packages {', '.join(packages)}."]
     if files:
         lines += [f"It reads {first_few(files, 10)}."]
     if lacks:
         lines += ["", "It lacks:", *(f"- {what}" for what in dict.fromkeys(lacks))]
-    # No backslash or quote in a user's text may end the docstring.
-    text = "\n".join(safe_line(line).replace("\\", "\\\\").replace('"', "'") for line in lines)
+    text = "\n".join(map(docstring_line, lines))
     return f'"""{text}\n"""'
 
 
@@ -295,6 +304,12 @@ class _Project:
             self._bound[part.module, name] = text  # for `_clashes` to compare later definitions with
         if not is_client(part):
             self.lacks += _obstacles(part)
+
+    def free_name(self, name: str) -> str:
+        """Return a name like this one that the top module does not bind."""
+        while (self._top, name) in self._bound:
+            name += "_"
+        return name
 
     def import_package(self, name: str, text: str) -> None:
         self._define(Definition(self._top, name, "import", text))
