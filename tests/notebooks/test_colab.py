@@ -9,7 +9,7 @@ from tests.agents.computing.kit import COMPUTES, python
 
 from .kernels import ROOT, Kernel
 
-COLAB = ROOT / ".venv-colab"
+COLAB = ROOT / ".venv-colab" / "site-packages"
 pytestmark = [
     *COMPUTES,
     pytest.mark.slow,
