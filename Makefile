@@ -70,7 +70,7 @@ endef
 test-always: always-tier notebooks ## the other tests that are not slow, the releases' stores, the simulation and the tutorials
 
 always-tier: node-modules
-	@sh .ci/packages
+	@sh .ci/packages && sh .ci/colab
 	$(PYTEST) $(PROCESSES) --tier always $(ARGS)
 
 drawn = --tier drawn --changed-since="$(BASE)" $(ARGS)
@@ -86,6 +86,7 @@ test-changed: node-modules ## the other slow tests by the diff, for MINUTES=10; 
 	$(call alone-then-others,$(call within,3),$(call within,57) --dist load --maxschedchunk 5)
 
 all-tiers: node-modules
+	@sh .ci/colab
 	$(call alone-then-others,--shard $(SHARD) $(ARGS),--shard $(SHARD) $(ARGS))
 
 # The files whose tests look further in a deep run, and its stages. Each stage is a target, so one can be repeated.
