@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Collection
 from itertools import islice
 from typing import Any
@@ -18,6 +19,8 @@ from .wording import clean
 MAX_FIELDS = 30
 MAX_FIELD_NAME = 60
 MAX_FIELD = 1500  #: characters of one field
+_OUTER_BLANKS = re.compile(r"\A[ \t\n]+|(?<![ \t])[ \t]+\Z")
+_BLANK_SIGNS = str.maketrans({" ": "␣", "\t": "⇥", "\n": "↵\n"})
 
 
 def argument_data(arguments: str, *, before: str = "", editable: Collection[str] = ()) -> list[ArgumentData] | None:
@@ -42,7 +45,12 @@ def _text_of(arguments: dict[str, Any], name: str) -> str:
     if name not in arguments:
         return ""
     value = arguments[name]
-    text = value if _needs_no_quotes(value) else json.dumps(value, ensure_ascii=False)
+    if _needs_no_quotes(value):
+        text = value
+    elif isinstance(value, str) and "\n" in value:  # JSON is one line, so this cannot pass for another value
+        text = _OUTER_BLANKS.sub(lambda blanks: blanks[0].translate(_BLANK_SIGNS), value)
+    else:
+        text = json.dumps(value, ensure_ascii=False)
     return "\n".join(map(visible, text.split("\n")))
 
 

@@ -8,6 +8,8 @@ from dataclasses import replace
 from typing import Any
 
 from hexdag_lab.core.base.safe_text import visible
+from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.dag.tasks import task_of
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.explain.cancelling import cancel_warning
 from hexdag_lab.core.machine.explain.influence import Influence, influence_of
@@ -89,7 +91,7 @@ def is_unreadable(state: RunState, id_: str, viewer: str) -> bool:
 
 
 def grouped(state: RunState, proposals: Iterable[Proposal]) -> list[list[Proposal]]:
-    """Return the open proposals of each card: a change alone, and a node's calls of one tool together."""
+    """Return the open proposals of each card: a change alone, and the calls of one tool together."""
     groups: dict[str, list[Proposal]] = {}
     for proposal in proposals:
         if not is_left_to_agents(state, proposal):
@@ -101,7 +103,9 @@ def card_key(state: RunState, proposal: Proposal) -> str:
     call = proposal.call
     if call is None or proposal.terminal:
         return proposal.id
-    return f"{state.run} {call.node} {call.name}"
+    if call.item is not None or call.earlier is not None:  # items, and "All were done", belong to one node
+        return f"{state.run} {call.node} {call.name}"
+    return f"{state.run} {call.name}"
 
 
 def calls_data(state: RunState, proposals: Sequence[Proposal], viewer: str) -> ToolCallsData:
@@ -124,7 +128,8 @@ def calls_data(state: RunState, proposals: Sequence[Proposal], viewer: str) -> T
         "key": card_key(state, proposals[0]),
         "node": call.node,
         "speakers": _speakers_of(proposals),
-        "caller": caller_in(call.node, _speakers_of(proposals)),
+        "caller": _caller_of(proposals),
+        "wants": _wants(proposals),
         "tool": clean(call.name, MAX_NAME),
         "rows": rows,
         "more": len(proposals) - len(rows),
@@ -156,12 +161,25 @@ def decided_calls(state: RunState, viewer: str, first: int) -> DecidedCallsData:
 
 def heading_of(proposals: Sequence[Proposal]) -> str:
     """Return "solve wants to call refund, 3 times", or "agent Billing in solve wants to call refund"."""
-    call = call_of(proposals[0])
-    speakers = _speakers_of(proposals)
-    wants = "want" if len(speakers) > 1 else "wants"
-    verb = "asked" if proposals[0].terminal else wants
-    text = f"{caller_in(call.node, speakers)} {verb} to call {clean(call.name, MAX_NAME)}"
+    text = f"{_caller_of(proposals)} {_wants(proposals)} to call {clean(call_of(proposals[0]).name, MAX_NAME)}"
     return text if len(proposals) == 1 else f"{text}, {len(proposals):,} times"
+
+
+def nodes_of(proposals: Sequence[Proposal]) -> list[str]:
+    return list(dict.fromkeys(call_of(proposal).node for proposal in proposals))
+
+
+def _caller_of(proposals: Sequence[Proposal]) -> str:
+    nodes = nodes_of(proposals)
+    place = nodes[0] if len(nodes) == 1 else counted(len(nodes), "node")
+    return caller_in(place, _speakers_of(proposals))
+
+
+def _wants(proposals: Sequence[Proposal]) -> str:
+    if proposals[0].terminal:
+        return "asked"
+    subjects = _speakers_of(proposals) or nodes_of(proposals)
+    return "want" if len(subjects) > 1 else "wants"
 
 
 def _speakers_of(proposals: Sequence[Proposal]) -> list[str]:
@@ -208,6 +226,8 @@ def call_row(state: RunState, proposal: Proposal, viewer: str, read: Read = read
         warnings.append(f"An equal call has run in {call.earlier_run}")
     return {
         "id": proposal.id,
+        "node": call.node,
+        "title": _title_of(state, call.node),
         "item": item_name(call.item),
         "noun": item_noun(state, call.node),
         "speaker": clean(call.speaker, MAX_NAME),
@@ -228,6 +248,11 @@ def call_row(state: RunState, proposal: Proposal, viewer: str, read: Read = read
         "tells_model": call.tells_model and not call.has_edited,
         "group": None if proposal.terminal else group_data(state, call, read),
     }
+
+
+def _title_of(state: RunState, node: str) -> str:
+    task = task_of(state.dag.nodes[node]) if node in state.dag else None
+    return clean(node if task is None else task.shown_title, MAX_NAME)
 
 
 def _arguments(proposal: Proposal, *, may_edit: bool) -> list[ArgumentData] | None:

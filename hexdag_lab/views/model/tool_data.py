@@ -95,6 +95,7 @@ class ToolCallRow(InboxRow):
     """A call that is put to the vote.
 
     Attributes:
+        title: That of its task, or else the name of its node.
         speaker: The name of the agent that asks; empty if none is known.
         why_person: Why only people decide it, if the policy would not say so.
         done_before: If it differs from what was done, the actions that have run before it.
@@ -111,6 +112,8 @@ class ToolCallRow(InboxRow):
         group: Its case's messages, while it waits and if that case is in a group.
     """
 
+    node: str
+    title: str
     speaker: str
     why_person: str
     done_before: list[str]
@@ -129,15 +132,16 @@ class ToolCallRow(InboxRow):
 
 
 class ToolCallsData(TypedDict):
-    """The calls that one node makes of one tool. `key` stays while they come and go, and `more` have no row yet.
+    """The calls of one tool that share a card. `key` stays while they come and go, and `more` have no row yet.
 
-    `reworded` has the ids of those that the viewer can settle with one "it was done". `caller` names the node
-    and the `speakers` that ask."""
+    `reworded` has the ids of those that the viewer can settle with one "it was done". `caller` names the nodes
+    and the `speakers` that ask, and `wants` is its verb. `node` is that of the first call."""
 
     key: str
     node: str
     speakers: list[str]
     caller: str
+    wants: str
     tool: str
     rows: list[ToolCallRow]
     more: int

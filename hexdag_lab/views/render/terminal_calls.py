@@ -24,7 +24,7 @@ from hexdag_lab.core.runs.steps import MAX_ARGUMENTS, call_text
 from hexdag_lab.runtime.publish.case_so_far import case_so_far
 from hexdag_lab.runtime.publish.run_view import Read, RunView
 from hexdag_lab.views.model.call_messages import message_line, message_notes, read_inline
-from hexdag_lab.views.model.tool_calls import argument_lines, call_of, call_row, heading_of, item_name, trust_line
+from hexdag_lab.views.model.tool_calls import argument_lines, call_of, call_row, heading_of, item_name, nodes_of, trust_line
 from hexdag_lab.views.model.tool_data import ToolCallRow
 
 MAX_ROWS = 8  #: with a vote each, they fit into 25 lines
@@ -49,7 +49,7 @@ def calls_card(
     is_full: bool = False,
     read: Read = read_inline,
 ) -> Panel:
-    """Return one card for a node's calls of a tool."""
+    """Return one card for the calls of a tool."""
     most = MAX_DIFFERING_ROWS if any(call_of(request).earlier for request in proposals) else MAX_ROWS
     listed = sorted(proposals, key=_is_reworded)  # those that one answer cannot settle come first
     shown = listed if is_full else listed[:most]
@@ -57,11 +57,14 @@ def calls_card(
     table.add_column(overflow="fold", max_width=width // 2)
     table.add_column(overflow="fold")
     has_several_askers = len({call_of(proposal).speaker for proposal in proposals}) > 1  # else the title says who
+    has_several_nodes = len(nodes_of(proposals)) > 1
     for proposal in shown:
         row = call_row(state, proposal, viewer, read)
         name = Text.assemble((proposal.id, "dim"), row["item"] and f" item {row['item']}")
         if row["speaker"] and has_several_askers:
             name.append(f" agent {row['speaker']}")
+        if has_several_nodes:
+            name.append(f" in {row['node']}")
         call = proposal.decided_call or call_of(proposal)
         arguments = Text(", ".join(argument_lines(call)) or "no arguments", "bold")
         if _is_reworded(proposal):  # the difference says it all

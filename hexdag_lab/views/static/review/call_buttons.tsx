@@ -20,11 +20,16 @@ type Props = {
   isInner?: boolean;
   /** Repeats the chosen calls, which may be out of sight. */
   reminder?: string;
+  /** Follows "Approve" and "Reject" if they decide a whole list: "all 6". */
+  scope?: string;
+  /** Whether the calls have just taken the place of others. */
+  isReplaced?: boolean;
+  onVoted?: () => void;
   children?: ComponentChildren;
 };
 
 const WAS_DONE = "it was done";
-const NEW_FOR = 1500; // milliseconds
+export const NEW_FOR = 1500; // milliseconds
 const ballotsOn = (rows: { id: string }[]) => rows.map(({ id }): [string, string] => [id, ""]);
 
 /** The second half of a double click could meet the next call. */
@@ -42,13 +47,13 @@ function useIsNew(rows: ToolCallRow[]): boolean {
 }
 
 export function CallButtons(props: Props) {
-  const { chosen, ticked, unfolded, offersDone, acts, isInner = false, reminder, children } = props;
-  const { said, failed, say, busy, send } = useDecision(acts);
+  const { chosen, ticked, unfolded, offersDone, acts, isInner = false, reminder, scope, children } = props;
   const [reason, setReason] = useState("");
+  const { said, failed, say, busy, send } = useDecision(acts, reason && `Your reason was not sent: ${reason}`);
   const footer = useRef<HTMLElement>(null);
   const height = useSize(footer)?.height ?? 0;
   useLayoutEffect(() => footer.current?.parentElement?.style.setProperty("--footer", `${height}px`), [height]);
-  const unread = chosen.filter((row) => row.arguments?.some(isLong) && !unfolded.has(row));
+  const unread = scope ? [] : chosen.filter((row) => row.arguments?.some(isLong) && !unfolded.has(row));
   const withMessages = chosen.filter((row) => row.group?.count);
   const isNew = useIsNew(ticked ? [] : withMessages); // a tick does not carry over
   const messages = withMessages.reduce((sum, row) => sum + (row.group?.count ?? 0), 0);
@@ -56,6 +61,7 @@ export function CallButtons(props: Props) {
     if (choice === "request_changes" && !reason.trim()) return say("Say in the text field what should change.");
     if (await send({ act: "vote_all", proposals: ballotsOn(chosen), choice, reason })) return undefined;
     ticked?.set(chosen, false);
+    props.onVoted?.();
     return setReason("");
   };
   const button = (choice: Choice, label: string, isPossible = true) => (
@@ -63,13 +69,14 @@ export function CallButtons(props: Props) {
       type="button"
       class={choice === "approve" && !offersDone ? "primary" : ""}
       data-act={isInner ? undefined : choice}
-      disabled={busy || !chosen.length || !isPossible}
+      disabled={busy || !chosen.length || !isPossible || props.isReplaced}
       onClick={onFirstClick(() => vote(choice))}
     >
       {label}
     </button>
   );
   const selected = chosen.length ? `${chosen.length} selected` : "selected";
+  const withScope = (verb: string) => (scope ? `${verb} ${scope}` : verb);
   const advised = chosen.filter((row) => row.advice).length;
   const areRepeats = chosen.every((row) => row.is_repeat);
   return (
@@ -100,8 +107,8 @@ export function CallButtons(props: Props) {
       />
       <div class="call-choices">
         {offersDone && button(WAS_DONE, "It was done", areRepeats)}
-        {button("approve", ticked ? `Approve ${selected}` : "Approve", !unread.length && !isNew)}
-        {button("reject", "Reject")}
+        {button("approve", ticked ? `Approve ${selected}` : withScope("Approve"), !unread.length && !isNew)}
+        {button("reject", withScope("Reject"))}
         {button("request_changes", "Ask for changes")}
       </div>
       {reminder && (

@@ -13,12 +13,12 @@ export function useCallInSight(card: RefObject<HTMLElement>, id: string | undefi
   const size = useSize(card);
   useLayoutEffect(() => {
     const frame = card.current;
-    const call = frame?.querySelector(FIRST_CALL);
+    const call = id && frame?.querySelector(FIRST_CALL);
     const end = frame && call ? call.getBoundingClientRect().bottom - frame.getBoundingClientRect().top : 0;
     frame?.style.setProperty("--first-call", `${Math.ceil(end)}px`);
   }, [size, id]);
   useEffect(() => {
-    const call = card.current?.querySelector(FIRST_CALL);
+    const call = id && card.current?.querySelector(FIRST_CALL);
     if (!call) return undefined;
     const note = (entries: IntersectionObserverEntry[]) =>
       entries.forEach((entry) => setInSight(entry.intersectionRatio >= WHOLE));

@@ -16,7 +16,10 @@ const COLUMN_WIDTH = 110; // pixels; with less for each, rows become blocks
 const OTHER_COLUMNS = 3; // the item, the age and the links
 const MINUTE = 60;
 
-export type InboxRow = Pick<ToolCallRow, "id" | "item" | "noun" | "item_fields" | "arguments" | "injected" | "at">;
+export type InboxRow = Pick<ToolCallRow, "id" | "item" | "noun" | "item_fields" | "arguments" | "injected" | "at"> & {
+  /** Tells it from the other calls of its card, if it has no item. */
+  name?: string;
+};
 export type RowSet = ReturnType<typeof useRowSet>;
 
 export function useRowSet() {
@@ -32,16 +35,23 @@ const beginningOf = (text: string) => text.slice(0, MAX_UNFOLDED.characters).spl
 export const isLong = ({ text, before }: ArgumentData) => before === undefined && beginningOf(text) !== text;
 
 /** A key names its item by itself, but a position does not. */
-export const nameOf = ({ item, noun, id }: InboxRow) => (/^\d+$/.test(item) ? `${noun} ${item}` : item || id);
+export const nameOf = ({ item, noun, id, name = id }: InboxRow) =>
+  /^\d+$/.test(item) ? `${noun} ${item}` : item || name;
 
-type TableProps = { rows: InboxRow[]; isSingle: boolean; children: (columns: string[]) => ComponentChildren };
+type TableProps = {
+  rows: InboxRow[];
+  isSingle: boolean;
+  /** The arguments that the card names once. */
+  without?: string[] | undefined;
+  children: (columns: string[]) => ComponentChildren;
+};
 
 /** The roles are written out, because rows become blocks. */
-export function CallTable({ rows, isSingle, children }: TableProps) {
+export function CallTable({ rows, isSingle, without = [], children }: TableProps) {
   const box = useRef<HTMLDivElement>(null);
   const width = useSize(box)?.width ?? 0;
   const all = rows.flatMap((row) => row.arguments ?? []);
-  const columns = [...new Set(all.map(({ name }) => name))];
+  const columns = [...new Set(all.map(({ name }) => name))].filter((name) => !without.includes(name));
   const isNumber = (name: string) => all.every((one) => one.name !== name || one.is_number);
   const isStacked = isSingle || width < (columns.length + OTHER_COLUMNS) * COLUMN_WIDTH;
   return (

@@ -27,6 +27,13 @@ export type Doubt = {
 
 const callsIn = (all: Doubt[]) => all.reduce((sum, { calls, more }) => sum + calls.length + more, 0);
 
+const toolsIn = (all: Doubt[]) => [...new Set(all.flatMap(({ calls }) => calls.map(({ tool }) => tool)))];
+
+export function doubtHeading(all: Doubt[]): string {
+  const [total, tools] = [callsIn(all), toolsIn(all).join(", ")];
+  return total > 1 ? `Were ${total} calls of ${tools} done?` : `Was ${tools} done?`;
+}
+
 export function DoubtCard({ all, acts }: { all: [Doubt, ...Doubt[]]; acts: Acts }) {
   const [showsAll, setShowsAll] = useState(false);
   const [opened, open] = useState("");
@@ -35,8 +42,8 @@ export function DoubtCard({ all, acts }: { all: [Doubt, ...Doubt[]]; acts: Acts 
   const calls = all.flatMap((asked) => asked.calls.map((call) => ({ ...call, asked })));
   const rows = showsAll ? calls : calls.slice(0, FIRST_ROWS);
   const total = callsIn(all);
-  const tools = [...new Set(calls.map(({ tool }) => tool))];
-  const heading = total > 1 ? `Were ${total} calls of ${tools.join(", ")} done?` : `Was ${tools[0]} done?`;
+  const tools = toolsIn(all);
+  const heading = doubtHeading(all);
   const draw = (row: (typeof rows)[number], columns: string[]) => (
     <Row
       key={row.id}

@@ -1,4 +1,4 @@
-// One card for the calls that a node wants to make of a tool. A vote covers only rows that are drawn and ticked.
+// One card for the calls of a tool. A vote covers only those that are listed, and of a map's items only the ticked ones.
 
 import { type ComponentChildren, createContext } from "preact";
 import { useContext, useRef, useState } from "preact/hooks";
@@ -10,6 +10,7 @@ import { useButtonsInSight } from "./buttons_in_sight.ts";
 import { CallButtons, Repeats } from "./call_buttons.tsx";
 import { CallEditor } from "./call_editor.tsx";
 import { useCallInSight } from "./call_in_sight.ts";
+import { type CallList, CallPicker, equalArguments, hasTexts, SaidOnce, useCallList } from "./call_list.tsx";
 import { EarlierMessages, UnreadMessages } from "./call_messages.tsx";
 import { CallTable, FIRST_ROWS, nameOf, Row, type RowSet, Tick, useRowSet } from "./call_rows.tsx";
 import { CaseSoFar } from "./case_so_far.tsx";
@@ -49,6 +50,12 @@ export const keyOf = (card: { id: string; calls?: ToolCallsData }) => card.calls
 export const decisionsIn = (cards: { id: string; calls?: ToolCallsData }[]) =>
   cards.reduce((sum, { calls }) => sum + (calls ? calls.rows.length + calls.more : 1), 0);
 
+/** "agent editor in 6 nodes wants to call publish, 6 times". */
+export function headingOf({ caller, wants, tool, rows, more }: ToolCallsData): string {
+  const total = rows.length + more;
+  return `${caller} ${wants} to call ${tool}${total > 1 ? `, ${total} times` : ""}`;
+}
+
 /** Joins the cards of the HTTP API, which has one for each call. */
 export function joined(cards: CardData[]): CardData[] {
   const byKey = new Map<string, CardData>();
@@ -56,7 +63,10 @@ export function joined(cards: CardData[]): CardData[] {
     const first = byKey.get(keyOf(card));
     const earlier = first?.calls?.rows ?? [];
     const reworded = [...(first?.calls?.reworded ?? []), ...(card.calls?.reworded ?? [])];
-    const calls = card.calls && { ...card.calls, rows: [...earlier, ...card.calls.rows], reworded };
+    const rows = [...earlier, ...(card.calls?.rows ?? [])];
+    const nodes = new Set(rows.map(({ node }) => node)).size;
+    const callers = nodes > 1 && { caller: `${nodes} nodes`, wants: "want", speakers: [] };
+    const calls = card.calls && { ...card.calls, ...callers, rows, reworded };
     byKey.set(keyOf(card), calls ? { ...(first ?? card), calls } : card);
   }
   return [...byKey.values()];
@@ -105,29 +115,52 @@ export function ToolCalls({ card, calls, acts }: Props) {
   // Else "Approve 1 selected" would turn into a yes to the last row, when a colleague decides the ticked one.
   const hasTicks = useRef(false);
   const total = decisionsIn([card]);
-  hasTicks.current ||= total > 1;
+  const isOfItems = calls.rows.some((row) => row.item || row.is_repeat);
+  hasTicks.current ||= isOfItems && total > 1;
+  const list = useCallList(isOfItems ? [] : calls.rows);
   const found = calls.rows.filter((row) => matches(row, filter) || marks.edited.has(row));
-  const rows = found.filter((row, k) => showsAll || k < FIRST_ROWS || marks.edited.has(row));
-  const isCallInSight = useCallInSight(frame, rows[0]?.id);
+  const rows = isOfItems ? found.filter((row, k) => showsAll || k < FIRST_ROWS || marks.edited.has(row)) : list.rows;
+  const isList = list.rows.length > 1;
+  const hasPicker = isList && hasTexts(rows);
+  const isCallInSight = useCallInSight(frame, isList ? undefined : rows[0]?.id);
   const isOpen = !isDecided(card);
   const allowed = calls.rows.filter((row) => card.live && isOpen && !row.barred);
   const ticks = hasTicks.current && allowed.length ? ticked : undefined;
   const offered = rows.some(marks.edited.has) ? [] : rows.filter((row) => allowed.includes(row));
-  const chosen = ticks ? offered.filter(ticks.has) : offered;
+  const isForAll = isList && !list.alone;
+  const chosen = offered.filter(ticks?.has ?? list.covers);
   // A call with an unread message is ticked by itself.
   const inSight = offered.filter((row) => marks.seen.has(row) && !row.has_voted && !row.group?.count);
   const all = `all ${inSight.length} ${leftOutOf(rows)}`;
   const advice = !calls.more && allowed.every((row) => row.advice === allowed[0]?.advice) && allowed[0]?.advice;
   const hasRepeats = allowed.length > 0 && calls.reworded.length > 0 && Boolean(total > 1 || rows[0]?.item) && !filter;
   const hasOneSpeaker = calls.speakers.length === 1;
-  const saidAbove = { advice: Boolean(advice), reworded: hasRepeats ? calls.reworded : [], speaker: hasOneSpeaker };
-  const times = total > 1 ? `, ${total} times` : "";
-  const wants = calls.speakers.length > 1 ? "want" : "wants";
-  const heading = `${calls.caller} ${isOpen ? wants : "asked"} to call ${calls.tool}${times}`;
+  const saidAbove = {
+    advice: Boolean(advice),
+    reworded: hasRepeats ? calls.reworded : [],
+    speaker: hasOneSpeaker,
+    warnings: isList,
+    arguments: isForAll ? equalArguments(rows).map(({ name }) => name) : [],
+  };
+  const heading = headingOf(calls);
+  const scope = chosen.length === rows.length || !chosen.length ? `all ${rows.length}` : `the other ${chosen.length}`;
+  const table = (
+    <Rows
+      rows={hasPicker ? list.picked : rows}
+      {...marks}
+      ticked={ticks}
+      acts={allowed.length ? acts : undefined}
+      saidAbove={saidAbove}
+      list={isList ? list : undefined}
+    />
+  );
+  const showMore = rows.length < found.length && (
+    <Link act={isOfItems ? () => setShowsAll(true) : list.showAll}>Show {found.length - rows.length} more</Link>
+  );
   const facts = [
     `in ${card.run_label}`,
     filter && `${found.length} of ${calls.rows.length} match`,
-    !calls.more && totalOf(found),
+    !calls.more && totalOf(isOfItems ? found : calls.rows),
   ];
   return (
     <article
@@ -141,7 +174,10 @@ export function ToolCalls({ card, calls, acts }: Props) {
         <h3>
           {heading} <small class="dim">{facts.filter(Boolean).join(" · ")}</small>
         </h3>
-        {(total >= MIN_ROWS_TO_FILTER || filter) && (
+        {/* A row of its own would move the buttons when a call arrives. */}
+        {!isOfItems && showMore}
+        {!isOfItems && card.waits && <span class="dim waits">{card.waits}</span>}
+        {isOfItems && (total >= MIN_ROWS_TO_FILTER || filter) && (
           <input
             type="search"
             placeholder="Filter"
@@ -153,14 +189,10 @@ export function ToolCalls({ card, calls, acts }: Props) {
       </header>
       {advice && <p class="warn">{advice}</p>}
       {hasRepeats && <Repeats calls={calls} acts={acts} />}
-      <Rows rows={rows} {...marks} ticked={ticks} acts={allowed.length ? acts : undefined} saidAbove={saidAbove} />
-      {rows.length < found.length ? (
-        <p>
-          <Link act={() => setShowsAll(true)}>Show {found.length - rows.length} more</Link>
-        </p>
-      ) : (
-        calls.more > 0 && <p class="dim">{calls.more} more follow when these are decided.</p>
-      )}
+      {isList && <SaidOnce rows={rows} />}
+      {hasPicker ? <CallPicker list={list}>{table}</CallPicker> : table}
+      {isOfItems && showMore && <p>{showMore}</p>}
+      {!showMore && calls.more > 0 && <p class="dim">{calls.more} more follow when these are decided.</p>}
       {calls.trust && (
         <p class="dim">
           {calls.trust} {total > 1 && "Approving several at once earns no trust."}
@@ -173,8 +205,17 @@ export function ToolCalls({ card, calls, acts }: Props) {
           unfolded={marks.unfolded}
           offersDone={allowed.some((row) => row.is_repeat)}
           acts={acts}
-          reminder={ticks || !isCallInSight ? reminderOf(calls.tool, chosen) : ""}
+          reminder={ticks || (!isCallInSight && !isList && !list.alone) ? reminderOf(calls.tool, chosen) : ""}
+          scope={isForAll ? scope : ""}
+          isReplaced={list.isReplaced}
+          onVoted={() => list.answerAlone("")}
         >
+          {list.alone && (
+            <span>
+              <b>{chosen[0] ? `Only ${nameOf(chosen[0])}` : "That call is decided"}</b> ·{" "}
+              <Link act={() => list.answerAlone("")}>Back to all</Link>
+            </span>
+          )}
           {ticks && <Tick rows={inSight} ticked={ticks} label={all} />}
           {totalOf(chosen) && <b>{totalOf(chosen)}</b>}
         </CallButtons>
@@ -261,11 +302,13 @@ type RowProps = {
   edited?: RowSet;
   acts?: Acts | undefined;
   /** What the card says once, so that its rows need not. */
-  saidAbove?: { advice?: boolean; reworded?: string[]; speaker?: boolean };
+  saidAbove?: { advice?: boolean; reworded?: string[]; speaker?: boolean; warnings?: boolean; arguments?: string[] };
+  /** Lets the viewer answer one of several calls. */
+  list?: CallList | undefined;
 };
 
 const Rows = ({ rows, ...props }: RowProps & { rows: ToolCallRow[] }) => (
-  <CallTable rows={rows} isSingle={rows.length === 1 && !props.ticked}>
+  <CallTable rows={rows} isSingle={rows.length === 1 && !props.ticked} without={props.saidAbove?.arguments}>
     {(columns) => rows.map((row) => <VotedRow key={row.id} row={row} columns={columns} {...props} />)}
   </CallTable>
 );
@@ -276,6 +319,7 @@ function VotedRow({
   edited,
   acts,
   saidAbove = {},
+  list,
   ...props
 }: RowProps & { row: ToolCallRow; columns: string[] }) {
   useClock(row.deadline !== null);
@@ -307,6 +351,16 @@ function VotedRow({
           Conversation
         </button>
       )}
+      {acts && list && !row.barred && (
+        <button
+          type="button"
+          class="link"
+          aria-pressed={list.alone === row.id}
+          onClick={() => list.answerAlone(list.alone === row.id ? "" : row.id)}
+        >
+          Answer this one
+        </button>
+      )}
     </>
   );
   return (
@@ -323,7 +377,7 @@ function VotedRow({
         {row.status && !saidAbove.advice && <p class="dim">{row.status}</p>}
         {row.deadline !== null && <p class="warn">The vote ends in {duration(Math.max(0, row.deadline - now()))}</p>}
       </div>
-      {!saidAbove.reworded?.includes(row.id) && <Warnings row={row} />}
+      {!saidAbove.warnings && !saidAbove.reworded?.includes(row.id) && <Warnings row={row} />}
       {Boolean(saidAbove.reworded?.length) && !saidAbove.reworded?.includes(row.id) && (
         <p class="dim">“All were done” does not cover this call.</p>
       )}

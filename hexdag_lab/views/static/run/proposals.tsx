@@ -1,24 +1,22 @@
-// The open proposals below the graph: a small card for each, in a row.
+// The line and the card of each thing that waits in the dock: a change, an answer, the calls of a tool, or a question.
 
-import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import type { ComponentChildren } from "preact";
 import type { CardData } from "../messages.d.ts";
 import type { Acts } from "../pages/actions.d.ts";
 import { Alerts } from "../review/alerts.tsx";
+import { isObjection, Objectors, objectorsTo } from "../review/call_list.tsx";
 import { Card, named } from "../review/card.tsx";
 import { Barred, Said } from "../review/controls.tsx";
 import { Answer, Approve, isDecided, mayVote, Reject, useDeciding, Withdraw } from "../review/deciding.tsx";
+import { doubtHeading } from "../review/doubts.tsx";
 import { Action, Letter, Lost, Relations } from "../review/facts.tsx";
-import { useSize } from "../review/hooks.ts";
+import { type Asked, Question } from "../review/question.tsx";
+import { headingOf, keyOf } from "../review/tool_calls.tsx";
 import { Needs, VoteBar } from "../review/vote_bar.tsx";
 import { countdown } from "../workbench/format.js";
-
-const CARD_WIDTH = 380; // pixels, at least
-const DECIDED_CARD_MS = 2000; // for which a decided card may keep an open one out of sight
+import type { Decision } from "./decision_list.tsx";
 
 export type ProposalsProps = {
-  /** All changes, also the decided ones. */
-  cards: CardData[];
-  acts: Acts;
   selected: string;
   select: (id: string) => void;
   review: (id: string) => void;
@@ -28,77 +26,80 @@ export type ProposalsProps = {
   clashes: string[];
 };
 
-const byUrgency = (a: CardData, b: CardData) => Number(b.comes_first) - Number(a.comes_first) || a.at - b.at;
-
-export function Proposals({ cards, acts, selected, select, review, hasGraph, clashes }: ProposalsProps) {
-  const row = useRef<HTMLDivElement>(null);
-  // While the pointer is on the row, decided cards keep their places, so that a click does not hit another button.
-  const [pinned, setPinned] = useState<string[]>([]);
-  const open = cards.filter((card) => !isDecided(card)).toSorted(byUrgency);
-  const shown = cards.filter((card) => open.includes(card) || pinned.includes(card.id)).toSorted(byUrgency);
-  const columns = Math.max(1, Math.floor((useSize(row)?.width ?? 0) / CARD_WIDTH));
-  const pinShownCards = () => setPinned(shown.map(({ id }) => id));
-  const hidesOpenCard = shown.length > Math.max(columns, open.length);
-  useEffect(() => {
-    if (!hidesOpenCard) return undefined;
-    const timer = setTimeout(() => setPinned(open.map(({ id }) => id)), DECIDED_CARD_MS);
-    return () => clearTimeout(timer);
-  }, [hidesOpenCard, open.length]);
-  useLayoutEffect(() => {
-    // `scrollIntoView` would also move the notebook.
-    const slot = row.current?.querySelector<HTMLElement>(".is-selected");
-    if (!row.current || !slot) return;
-    const leftmost = slot.offsetLeft + slot.offsetWidth - row.current.clientWidth;
-    row.current.scrollLeft = Math.min(slot.offsetLeft, Math.max(leftmost, row.current.scrollLeft));
-  }, [selected]);
-  return (
-    <section class="proposals" aria-label="Open proposals">
-      {open.length > columns && <Letters cards={open} selected={selected} select={select} />}
-      <div
-        class="row"
-        ref={row}
-        style={{ "--columns": Math.min(columns, shown.length) }}
-        onPointerEnter={pinShownCards}
-        onPointerDown={pinShownCards}
-        onPointerLeave={({ pointerType }) => pointerType !== "touch" && setPinned([])}
-      >
-        {shown.map((card) => (
-          <div key={card.id} class={card.id === selected ? "slot is-selected" : "slot"}>
-            {isDecided(card) ? (
-              <Card card={card} acts={acts} open={() => review(card.id)} folded />
-            ) : (
-              <Brief
-                card={card}
-                acts={acts}
-                isDrawn={hasGraph && !clashes.includes(card.id)}
-                select={() => select(card.id)}
-                review={() => review(card.id)}
-              />
-            )}
-          </div>
-        ))}
-      </div>
-    </section>
-  );
+/** The owner's cancel comes first, then what waits for the viewer. Among those, nodes that wait come before changes. */
+export function decisionsOf(cards: CardData[], questions: Asked[], props: ProposalsProps): Decision[] {
+  const open = cards.filter((card) => !isDecided(card)).toSorted((a, b) => a.at - b.at);
+  const ranked = [
+    ...[...Map.groupBy(questions, ({ card }) => card).values()].map((alike) => ({
+      decision: ofQuestions(alike as [Asked, ...Asked[]]),
+      rank: alike[0]?.barred ? 3 : 1,
+    })),
+    ...open.map((card) => ({ decision: ofProposal(card, props), rank: rankOf(card) })),
+  ];
+  return ranked.toSorted((a, b) => a.rank - b.rank).map(({ decision }) => decision);
 }
 
-const Letters = ({ cards, selected, select }: Pick<ProposalsProps, "cards" | "selected" | "select">) => (
-  <div class="letters" role="group" aria-label="Go to a proposal">
-    <span class="dim">{cards.length} open</span>
-    {cards.map(({ id, letter, heading, needs_you: isNeeded, is_due: isDue }) => (
-      <button
-        type="button"
-        key={id}
-        class={isNeeded && isDue ? "is-due" : ""}
-        title={heading}
-        aria-label={`Proposal ${letter}`}
-        aria-pressed={id === selected}
-        onClick={() => select(id)}
-      >
-        {letter}
-      </button>
-    ))}
-  </div>
+function rankOf(card: CardData): number {
+  if (card.comes_first) return 0;
+  if (!card.may_decide) return 3;
+  return card.calls ? 1 : 2;
+}
+
+function ofQuestions(all: [Asked, ...Asked[]]): Decision {
+  const [asked, ...others] = all;
+  const asker = asked.item ? `${asked.noun} ${asked.item} of ${asked.node}` : asked.node;
+  const needs = asked.barred ? asked.to.join(" or ") : "you";
+  return {
+    key: asked.card,
+    line: (
+      <Line title={asked.calls.length ? doubtHeading(all) : asked.text} about={`${asker} asks`}>
+        {needs && ["needs ", <b>{needs}</b>]}
+      </Line>
+    ),
+    card: (acts) => <Question asked={asked} others={others} acts={acts} />,
+  };
+}
+
+function ofProposal(card: CardData, { select, review, hasGraph, clashes }: ProposalsProps): Decision {
+  const { id, calls, vote } = card;
+  const objectors = calls ? objectorsTo(calls.rows) : objectionsTo(card).map(({ voter }) => voter);
+  const line = (
+    <>
+      {!calls && <Letter card={card} />}
+      <Line title={calls ? headingOf(calls) : card.heading} about={calls ? "" : `by ${card.by}`} objectors={objectors}>
+        {!calls && vote?.scale && <span class="standing">{vote.scale.standing} · </span>}
+        {vote?.needs ? ["needs ", <b>{vote.needs}</b>] : card.waits}
+      </Line>
+    </>
+  );
+  const open = () => review(id);
+  if (calls || card.answer) {
+    return { key: keyOf(card), line, card: (acts) => <Card card={card} acts={acts} open={open} /> };
+  }
+  const isDrawn = hasGraph && !clashes.includes(id);
+  return {
+    key: id,
+    proposal: id,
+    line,
+    card: (acts) => <Brief card={card} acts={acts} isDrawn={isDrawn} select={() => select(id)} review={open} />,
+  };
+}
+
+/** The no that goes with an edit is none. */
+const objectionsTo = ({ ballots, is_suspended: isSuspended }: CardData) =>
+  isSuspended ? [] : ballots.filter(isObjection);
+
+type LineProps = { title: string; about: string; objectors?: string[]; children: ComponentChildren };
+
+/** Who wants what, who objects, and whose vote is missing. */
+const Line = ({ title, about, objectors = [], children }: LineProps) => (
+  <>
+    <span class="wish" title={title}>
+      <b dir="auto">{title}</b> <span class="dim">{about}</span>
+    </span>
+    <Objectors names={objectors} />
+    <span class="missing">{children}</span>
+  </>
 );
 
 type BriefProps = { card: CardData; acts: Acts; isDrawn: boolean; select: () => void; review: () => void };
@@ -160,19 +161,21 @@ function Brief({ card, acts, isDrawn, select, review }: BriefProps) {
   );
 }
 
-/** The proposer's reason, and the first objection. The no that goes with an edit is none. */
-function Words({ card: { by, reason, ballots, is_suspended: isSuspended } }: { card: CardData }) {
-  const objection = ballots.find((ballot) => ballot.reason && ["reject", "request_changes"].includes(ballot.choice));
+/** The proposer's reason, and the objections. */
+function Words({ card }: { card: CardData }) {
+  const { by, reason } = card;
   return (
     <>
       <p class="quote" title={reason}>
         <b>{by}</b> <span class="dim">{reason ? "proposes:" : "proposes this"}</span> {reason}
       </p>
-      {objection && !isSuspended && (
-        <p class="quote" title={objection.reason}>
-          <b>{objection.voter}</b> <span class="bad">objects:</span> {objection.reason}
-        </p>
-      )}
+      {objectionsTo(card)
+        .filter((ballot) => ballot.reason)
+        .map((ballot) => (
+          <p key={ballot.voter} class="quote" title={ballot.reason}>
+            <b>{ballot.voter}</b> <span class="bad">objects:</span> {ballot.reason}
+          </p>
+        ))}
     </>
   );
 }

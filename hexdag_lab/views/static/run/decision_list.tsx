@@ -1,0 +1,164 @@
+// What waits for a decision, as a list with a line for each, of which one is open.
+// Only the open one has buttons, and no other takes its place under the pointer or the focus.
+
+import { ChevronDown, ChevronRight } from "lucide-preact";
+import type { ComponentChildren } from "preact";
+import { useEffect, useLayoutEffect, useReducer, useRef } from "preact/hooks";
+import type { Acts } from "../pages/actions.d.ts";
+import { Link } from "../review/controls.tsx";
+
+export type Decision = {
+  key: string;
+  /** The id of its proposal, if the graph draws that. */
+  proposal?: string;
+  line: ComponentChildren;
+  card: (acts: Acts) => ComponentChildren;
+};
+export type DecisionListState = ReturnType<typeof useDecisionList>;
+
+const OUTCOME_MS = 2000; // for which the viewer's own decision keeps its place
+const STEPS: Record<string, number> = { j: 1, n: 1, k: -1, p: -1 };
+
+/** `waiting` has the most urgent first. */
+export function useDecisionList(waiting: Decision[]) {
+  const frame = useRef<HTMLElement>(null);
+  const [, redraw] = useReducer((count: number) => count + 1, 0);
+  const state = useRef({
+    listed: [] as Decision[],
+    openKey: "",
+    /** Cards stay drawn once they were open, so that they keep what was typed into them. */
+    drawnKeys: new Set<string>(),
+    /** The open one is decided, and still has its place, even if another call of its tool waits by now. */
+    isOver: false,
+    hasActed: false,
+    wantsFocus: false,
+    height: 0,
+  }).current;
+  const find = (key: string) => waiting.find((decision) => decision.key === key);
+  // The page is still that of the last drawing, so this is what the viewer is about to click.
+  const isPointed = Boolean(frame.current?.matches(":hover"));
+  const hasFocus = Boolean(frame.current?.matches(":focus-within"));
+  if (state.openKey && !state.isOver && !find(state.openKey)) {
+    state.isOver = isPointed || hasFocus;
+    state.wantsFocus = hasFocus; // or the next letter of a reason would be a shortcut
+    if (!state.isOver) state.openKey = "";
+  }
+  const arrivals = waiting.filter(({ key }) => !state.listed.some((old) => old.key === key));
+  const isChanged = arrivals.length > 0 || state.listed.some(({ key }) => !find(key));
+  const isHeld = state.isOver || (Boolean(state.openKey) && (isPointed || isTyping(frame.current)));
+  if (!isHeld) state.height = 0;
+  else if (isChanged) state.height ||= frame.current?.getBoundingClientRect().height ?? 0;
+  // New lines take their room from the top of the open card, so its buttons stay where they are.
+  state.listed = isHeld ? [...arrivals, ...state.listed.map((old) => find(old.key) ?? old)] : waiting;
+  state.openKey ||= waiting[0]?.key ?? "";
+  state.drawnKeys = new Set([...state.drawnKeys, state.openKey].filter(find));
+  if (state.isOver) state.drawnKeys.delete(state.openKey);
+
+  /** Without a key, it opens the most urgent one. */
+  const open = (key = "", wantsFocus = true) => {
+    Object.assign(state, { openKey: key, listed: waiting, isOver: false, hasActed: false, wantsFocus, height: 0 });
+    redraw(undefined);
+  };
+  return { frame, state, waiting, find, open, redraw: () => redraw(undefined) };
+}
+
+function isTyping(frame: HTMLElement | null): boolean {
+  return Boolean(frame?.querySelector<HTMLInputElement>("input:focus, textarea:focus")?.value);
+}
+
+type Props = {
+  list: DecisionListState;
+  acts: Acts;
+  /** Whether there is only room for the lines. */
+  isFolded: boolean;
+  hasKeys: boolean;
+  onOpen: (decision: Decision) => void;
+  outcomeOf: (decision: Decision) => ComponentChildren;
+};
+
+export function DecisionList({ list, acts, isFolded, hasKeys, onOpen, outcomeOf }: Props) {
+  const { frame, state, waiting, find } = list;
+  const { listed, openKey, isOver } = state;
+  const place = isFolded ? listed.length : listed.findIndex(({ key }) => key === openKey);
+  const openOne = listed[place];
+  const open = (decision: Decision) => {
+    list.open(decision.key);
+    onOpen(decision);
+  };
+  const actAndNote: Acts = (action) => {
+    state.hasActed = true;
+    return acts(action).finally(() => setTimeout(() => (state.hasActed = false), OUTCOME_MS));
+  };
+  useEffect(() => {
+    if (!isOver || !state.hasActed) return undefined;
+    const timer = setTimeout(() => list.open("", Boolean(frame.current?.matches(":focus-within"))), OUTCOME_MS);
+    return () => clearTimeout(timer);
+  }, [isOver]);
+  useLayoutEffect(() => {
+    const card = frame.current?.querySelector<HTMLElement>(".slot:not([hidden]) > [tabindex]");
+    if (!card || !state.wantsFocus) return;
+    state.wantsFocus = false;
+    card.focus({ preventScroll: true });
+  });
+  const onPointerLeave = ({ pointerType }: PointerEvent) => {
+    if (pointerType === "touch") return;
+    if (isOver && (state.hasActed || !frame.current?.matches(":focus-within"))) list.open("", false);
+    else list.redraw();
+  };
+  const onKeyDown = (event: KeyboardEvent) => {
+    const step = STEPS[event.key];
+    const isInField = (event.target as Element).matches("input, textarea, select, .talk *");
+    if (!step || !hasKeys || isInField || event.ctrlKey || event.metaKey || event.altKey) return;
+    event.preventDefault();
+    const next = waiting.at((waiting.findIndex(({ key }) => key === openKey) + step) % waiting.length);
+    if (next) open(next);
+  };
+  const lines = (decisions: Decision[]) => (
+    <div class="hx-part decision-lines">
+      {decisions.map((decision) => (
+        <button
+          type="button"
+          key={decision.key}
+          aria-expanded={false}
+          disabled={!find(decision.key)}
+          onClick={() => open(decision)}
+        >
+          <ChevronRight size={14} />
+          {decision.line}
+        </button>
+      ))}
+    </div>
+  );
+  return (
+    <section
+      class="decision-list"
+      aria-label="Open decisions"
+      ref={frame}
+      style={{ height: state.height || "" }}
+      onPointerLeave={onPointerLeave}
+      onKeyDown={onKeyDown}
+    >
+      {lines(listed.slice(0, place))}
+      <div class="open-decision" hidden={!openOne}>
+        {listed.length > 1 && <ChevronDown size={14} />}
+        {waiting
+          .filter(({ key }) => state.drawnKeys.has(key))
+          .map(({ key, card }) => (
+            <div key={key} class="slot" hidden={key !== openKey}>
+              {card(actAndNote)}
+            </div>
+          ))}
+        {isOver && openOne && (
+          <div class="slot">
+            {/* As a card without buttons, it takes the keys that were meant for the decided one. */}
+            <div class="card outcome" tabIndex={-1} role="status">
+              {outcomeOf(openOne)}
+              <Link act={() => list.open()}>{waiting.length ? "Open the next decision" : "Close"}</Link>
+            </div>
+          </div>
+        )}
+      </div>
+      {lines(listed.slice(place + 1))}
+    </section>
+  );
+}
