@@ -12,9 +12,11 @@ from hexdag_lab.cli.main import main
 from hexdag_lab.runtime.agents.notices import as_message, linked, notices
 from hexdag_lab.runtime.agents.notifier import Notifier
 from hexdag_lab.runtime.publish.shown_items import ShownItems
+from hexdag_lab.views.model.tool_calls import calls_data, grouped
 from hexdag_lab.views.notebook import node_outputs
 from hexdag_lab.views.render import terminal
 from hexdag_lab.views.render.proposal import card_pictures
+from hexdag_lab.views.render.terminal_calls import calls_card
 from hexdag_lab.views.session.run_screen import RunScreen
 from hexdag_lab.views.web.api import state_of
 from tests.tools.desk import ME, chat, open_gate, pass_gate, request, requests, result, start, suspended, until
@@ -79,12 +81,28 @@ def test_a_call_that_a_colleague_has_decided_is_named_and_the_others_count(lab, 
     assert (a.state, b.state) == ("REJECTED", "APPLIED")
 
 
+def test_calls_of_one_tool_share_a_card_across_tasks_but_a_map_keeps_its_own(lab):
+    lab.add_agent(hx.Agent("clerk", does="Refunds", run=lambda inputs: refund(inputs["task"])))
+    tasks = [hx.task("clerk", order, title=f"Refund {order}") for order in "AB"]
+    run = start(lab, *tasks, work, orders=["C"])
+    requests(lab, 3)
+    of_map, of_tasks = sorted(grouped(run.state, run.state.open_proposals()), key=len)
+    card = calls_data(run.state, of_tasks, ME)
+    assert sorted(row["title"] for row in card["rows"]) == ["Refund A", "Refund B"]
+    assert (card["needs"], [call.node for call in of_map]) == ("you", ["work"])
+    text = printed(calls_card(run.state, of_tasks, 80, ME))
+    for words in ("2 nodes", "in refund_a", "in refund_b"):
+        assert words in text
+
+
 def test_arguments_are_whole_and_stay_text(lab):
     shown = {
         "<b>[red]x": "<b>[red]x",
         "a\u202eb\x1b[2J\r": "a⟨U+202E⟩b⟨U+001B⟩[2J⟨U+000D⟩",
         "false": '"false"',
         " ": '" "',
+        '# "Ropes"\n\nTwo lines. ': '# "Ropes"\n\nTwo lines.␣',
+        "\n[a]\nb": "↵\n[a]\nb",
         2**70: str(2**70),
         "z" * 5000: "z" * 5000,
     }

@@ -64,6 +64,8 @@ def _step_data(step: WordedStep) -> WordedStepData:
             for kind, name, value, old_value in step.settings
         ],
         "has_code": step.has_code,
+        "agent": step.agent,
+        "title": step.title,
     }
 
 

@@ -130,6 +130,7 @@ def calls_data(state: RunState, proposals: Sequence[Proposal], viewer: str) -> T
         "speakers": _speakers_of(proposals),
         "caller": _caller_of(proposals),
         "wants": _wants(proposals),
+        "needs": _needs(state, listed, viewer),
         "tool": clean(call.name, MAX_NAME),
         "rows": rows,
         "more": len(proposals) - len(rows),
@@ -140,6 +141,13 @@ def calls_data(state: RunState, proposals: Sequence[Proposal], viewer: str) -> T
             if _is_reworded(request) and why_not_for_all(state, request, viewer) is None
         ],
     }
+
+
+def _needs(state: RunState, proposals: Sequence[Proposal], viewer: str) -> str:
+    """Return whose vote is missing on the first call on which the viewer has not voted, or else on the first."""
+    proposal = next((call for call in proposals if viewer not in call.cast()), proposals[0])
+    needed = awaited(state, proposal, viewer)
+    return needed.words(viewer) if needed.names else ""
 
 
 def _is_reworded(proposal: Proposal) -> bool:

@@ -142,6 +142,7 @@ class ToolCallsData(TypedDict):
     speakers: list[str]
     caller: str
     wants: str
+    needs: str  # whose vote is missing: "you or marie"
     tool: str
     rows: list[ToolCallRow]
     more: int

@@ -24,7 +24,15 @@ from hexdag_lab.core.runs.steps import MAX_ARGUMENTS, call_text
 from hexdag_lab.runtime.publish.case_so_far import case_so_far
 from hexdag_lab.runtime.publish.run_view import Read, RunView
 from hexdag_lab.views.model.call_messages import message_line, message_notes, read_inline
-from hexdag_lab.views.model.tool_calls import argument_lines, call_of, call_row, heading_of, item_name, nodes_of, trust_line
+from hexdag_lab.views.model.tool_calls import (
+    argument_lines,
+    call_of,
+    call_row,
+    heading_of,
+    item_name,
+    nodes_of,
+    trust_line,
+)
 from hexdag_lab.views.model.tool_data import ToolCallRow
 
 MAX_ROWS = 8  #: with a vote each, they fit into 25 lines

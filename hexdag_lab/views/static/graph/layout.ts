@@ -1,4 +1,5 @@
-// Places boxes in waves. If room is short, boxes fold, and then the graph scrolls. views/render/svg.py places them alike.
+// Places boxes in waves. If room is short, boxes fold, then stand side by side, and then the graph scrolls.
+// views/render/svg.py places them alike.
 
 import type { Box } from "../messages.d.ts";
 import { type Content, contentOf, headWidth, largest, PADDING, TITLE_HEIGHT, total, type Wishes } from "./content.ts";
@@ -11,6 +12,8 @@ export const MARGIN = 10;
 export const TOP = 28; // below the names of the waves
 const FOLDED_HEIGHT = 42;
 const MIN_COLUMN = 4;
+const MAX_PER_ROW = 6;
+const SEAT_WIDTHS = [Infinity, 380, 300]; // the most for a folded box in a row; a long title may lose its end
 const NEVER_FOLDED: Shape[] = ["failed", "suspended", "running", "proposed", "added", "changed", "removed"];
 
 export type Room = { width: number; height: number };
@@ -59,15 +62,42 @@ export function layOut(scene: Scene, wishes: Wishes, room: Room, isList: boolean
       return sheet.width > room.width || sheet.floors.slice(first, last + 1).some((y) => y > room.height);
     };
     const foldable = boxes.filter((each) => each.foldRank && !each.isFolded && isInTheWay(each));
-    if (!foldable.length) return sheet;
+    if (!foldable.length) return isList ? sheet : widened(scene, boxes, room, sheet);
     // Many fold at once if there are many, so that a hundred boxes need few passes.
     const batch = foldable.toSorted((a, b) => a.foldRank - b.foldRank).slice(0, Math.ceil(foldable.length / 8));
     for (const each of batch) each.isFolded = true;
   }
 }
 
+/** Uses spare width for rows of folded boxes, with as few in a row as the height allows. */
+function widened(scene: Scene, boxes: Placed[], room: Room, narrowest: Sheet): Sheet {
+  let sheet = narrowest;
+  for (let perRow = 2; perRow <= MAX_PER_ROW && sheet.height > room.height; perRow++) {
+    const sheets = SEAT_WIDTHS.map((seatWidth) =>
+      place(
+        scene,
+        boxes.map((each) => ({ ...each })),
+        perRow,
+        seatWidth,
+      ),
+    );
+    const wider = sheets.find(({ width }) => width <= room.width);
+    if (!wider) break;
+    if (wider.height < sheet.height) sheet = wider;
+  }
+  return sheet;
+}
+
 /** Each box goes below the earlier boxes of its waves, so a new one moves no other past another. */
-function place(scene: Scene, boxes: Placed[]): Sheet {
+function place(scene: Scene, boxes: Placed[], perRow = 1, seatWidth = Infinity): Sheet {
+  const wavesOf = ({ first, last }: Placed) => `${first} ${last}`;
+  const folded = Map.groupBy(
+    boxes.filter(({ isFolded }) => isFolded),
+    wavesOf,
+  );
+  /** The boxes with which one may share a row. */
+  const peersOf = (each: Placed) => (each.isFolded && folded.get(wavesOf(each))) || [each];
+  const seatsOf = (each: Placed) => Math.min(perRow, peersOf(each).length);
   const widths = scene.picture.waves.map(() => MIN_COLUMN);
   for (const each of boxes.filter(({ isFolded }) => !isFolded)) {
     for (const [column, width] of each.content.widths) {
@@ -75,8 +105,11 @@ function place(scene: Scene, boxes: Placed[]): Sheet {
     }
   }
   const framed = boxes.filter(({ box }) => box.head).sort((a, b) => a.last - a.first - (b.last - b.first));
-  for (const { box, first, last, isFolded } of framed) {
-    const lack = headWidth(scene, box, isFolded) - total(widths.slice(first, last + 1)) - GAP * (last - first);
+  for (const each of framed) {
+    const { box, first, last, isFolded } = each;
+    const ownWidth = Math.min(headWidth(scene, box, isFolded), seatsOf(each) > 1 ? seatWidth : Infinity);
+    const rowWidth = seatsOf(each) * (ownWidth + SPACING) - SPACING;
+    const lack = rowWidth - total(widths.slice(first, last + 1)) - GAP * (last - first);
     const share = Math.ceil(Math.max(0, lack) / (last - first + 1));
     for (let column = first; column <= last; column++) widths[column] = (widths[column] ?? 0) + share;
   }
@@ -85,10 +118,18 @@ function place(scene: Scene, boxes: Placed[]): Sheet {
 
   const floors = widths.map(() => TOP);
   for (const each of boxes) {
-    each.x = lefts[each.first] ?? 0;
-    each.width = (lefts[each.last + 1] ?? 0) - GAP - each.x;
-    each.y = largest(floors.slice(each.first, each.last + 1));
+    const left = lefts[each.first] ?? 0;
+    const pitch = ((lefts[each.last + 1] ?? 0) - GAP - left + SPACING) / seatsOf(each);
+    const number = peersOf(each).indexOf(each);
+    const seat = number % perRow;
+    each.x = left + seat * pitch;
+    each.width = pitch - SPACING;
     each.height = heightOf(each);
+    if (seat > 0) {
+      each.y = peersOf(each)[number - 1]?.y ?? 0;
+      continue;
+    }
+    each.y = largest(floors.slice(each.first, each.last + 1));
     floors.fill(each.y + each.height + SPACING, each.first, each.last + 1);
   }
   const width = (lefts.at(-1) ?? 0) - GAP + MARGIN;

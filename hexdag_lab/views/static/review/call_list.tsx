@@ -124,7 +124,7 @@ export function Objectors({ names }: { names: string[] }) {
   if (!voters.size) return null;
   return (
     <span class="bad">
-      {new Intl.ListFormat("en").format(voters)} {voters.size > 1 ? "object" : "objects"}
+      {new Intl.ListFormat("en-GB").format(voters)} {voters.size > 1 ? "object" : "objects"}
     </span>
   );
 }

@@ -69,7 +69,7 @@ function Tick({ node, deciding: { left, setLeft } }: Props) {
   return (
     <input
       type="checkbox"
-      title="Untick to leave this step out"
+      title="Untick to leave this node out"
       checked={!left.includes(node)}
       onChange={(event) => setLeft(event.currentTarget.checked ? others : [...others, node])}
     />

@@ -124,9 +124,10 @@ export function ToolCalls({ card, calls, acts }: Props) {
   const hasPicker = isList && hasTexts(rows);
   const isCallInSight = useCallInSight(frame, isList ? undefined : rows[0]?.id);
   const isOpen = !isDecided(card);
-  const allowed = calls.rows.filter((row) => card.live && isOpen && !row.barred);
+  const isAllowed = (row: ToolCallRow) => card.live && isOpen && !row.barred;
+  const allowed = calls.rows.filter(isAllowed);
   const ticks = hasTicks.current && allowed.length ? ticked : undefined;
-  const offered = rows.some(marks.edited.has) ? [] : rows.filter((row) => allowed.includes(row));
+  const offered = rows.some(marks.edited.has) ? [] : rows.filter(isAllowed);
   const isForAll = isList && !list.alone;
   const chosen = offered.filter(ticks?.has ?? list.covers);
   // A call with an unread message is ticked by itself.
@@ -176,7 +177,11 @@ export function ToolCalls({ card, calls, acts }: Props) {
         </h3>
         {/* A row of its own would move the buttons when a call arrives. */}
         {!isOfItems && showMore}
-        {!isOfItems && card.waits && <span class="dim waits">{card.waits}</span>}
+        {!isOfItems && calls.needs && (
+          <small>
+            needs <b>{calls.needs}</b>
+          </small>
+        )}
         {isOfItems && (total >= MIN_ROWS_TO_FILTER || filter) && (
           <input
             type="search"

@@ -28,10 +28,12 @@ const MARKS = {
 const idOf = ({ kind, name }: SettingData) => `${kind} ${name}`;
 const isText = ({ kind }: SettingData) => kind === "text";
 
-/** Steps of one function form a group, which stands where its first step would. */
+/** Nodes of one function form a group, as do an agent's tasks whose titles begin alike. It stands where its first would. */
 function grouped(steps: Step[]): Step[][] {
-  const kindOf = ({ sign, operation, doc, has_code, name, settings }: Step) =>
-    JSON.stringify([sign, (!settings.some(isText) && operation) || [name], doc, has_code]);
+  const kindOf = ({ sign, operation, doc, has_code, name, settings, agent, title = "" }: Step) => {
+    if (agent) return JSON.stringify([agent, title.split(" ")[0]]);
+    return JSON.stringify([sign, (!settings.some(isText) && operation) || [name], doc, has_code]);
+  };
   const groups = new Map<string, Step[]>();
   for (const step of steps) {
     const group = groups.get(kindOf(step)) ?? [];
@@ -53,6 +55,7 @@ export function WordedSteps({ steps, controls, codeOf }: Props & { codeOf: (step
       {grouped(steps).map((group) => {
         const [first] = group as [Step];
         const { sign, word } = MARKS[first.sign];
+        const Group = first.agent ? LikeTasks : LikeSteps;
         return (
           <li key={first.name} class={word}>
             <span class="step-mark" role="img" aria-label={word}>
@@ -60,7 +63,7 @@ export function WordedSteps({ steps, controls, codeOf }: Props & { codeOf: (step
             </span>
             <div>
               {group.length > 1 ? (
-                <LikeSteps steps={group} controls={controls} />
+                <Group steps={group} controls={controls} />
               ) : (
                 <OneStep step={first} controls={controls} />
               )}
@@ -94,6 +97,28 @@ function OneStep({ step, controls }: { step: Step; controls: Props["controls"] }
         <Quote key={k} setting={setting} field={setting.name === "task" && controls?.field(step, setting.name)} />
       ))}
     </div>
+  );
+}
+
+/** "Translate × 24", which opens to show each task. */
+function LikeTasks({ steps, controls }: Props) {
+  const titles = steps.map(({ title = "" }) => title.split(" "));
+  const [first = []] = titles;
+  const differsAt = first.findIndex((word, k) => titles.some((title) => title[k] !== word));
+  const start = differsAt < 0 ? first : first.slice(0, differsAt);
+  const ends = titles.map((title) => title.slice(start.length).join(" ")).filter(Boolean);
+  return (
+    <details class="like-tasks">
+      <summary>
+        <b>
+          {start.join(" ")} × {steps.length}
+        </b>{" "}
+        tasks for {steps[0]?.agent} <span class="dim">{ends.join(", ")}</span>
+      </summary>
+      {steps.map((step) => (
+        <OneStep key={step.name} step={step} controls={controls} />
+      ))}
+    </details>
   );
 }
 
@@ -132,7 +157,7 @@ function LikeSteps({ steps, controls }: Props) {
     },
   });
   const nameColumn: Column<Step> = {
-    head: "step",
+    head: "node",
     cell: (step) => (
       <span class="step-line" data-step={step.name}>
         <Name step={step} controls={controls} />
@@ -157,7 +182,7 @@ function LikeSteps({ steps, controls }: Props) {
       </div>
       {columns.length ? (
         <Table
-          label={`Steps of ${first.operation}`}
+          label={`Nodes of ${first.operation}`}
           columns={[nameColumn, ...columns]}
           rows={steps}
           idOf={({ name }) => name}

@@ -2,7 +2,7 @@
 // Only the open one has buttons, and no other takes its place under the pointer or the focus.
 
 import { ChevronDown, ChevronRight } from "lucide-preact";
-import type { ComponentChildren } from "preact";
+import type { ComponentChildren, RefObject } from "preact";
 import { useEffect, useLayoutEffect, useReducer, useRef } from "preact/hooks";
 import type { Acts } from "../pages/actions.d.ts";
 import { Link } from "../review/controls.tsx";
@@ -54,12 +54,32 @@ export function useDecisionList(waiting: Decision[]) {
   state.drawnKeys = new Set([...state.drawnKeys, state.openKey].filter(find));
   if (state.isOver) state.drawnKeys.delete(state.openKey);
 
+  const { hold, release } = usePlace(frame);
   /** Without a key, it opens the most urgent one. */
   const open = (key = "", wantsFocus = true) => {
+    release();
     Object.assign(state, { openKey: key, listed: waiting, isOver: false, hasActed: false, wantsFocus, height: 0 });
     redraw(undefined);
   };
-  return { frame, state, waiting, find, open, redraw: () => redraw(undefined) };
+  return { frame, state, waiting, find, open, hold, release, redraw: () => redraw(undefined) };
+}
+
+/** While the list holds its place, the graph above it does not push it down, and a card that shrinks leaves a gap. */
+function usePlace(frame: RefObject<HTMLElement>) {
+  const undo = useRef<() => void>();
+  const release = () => {
+    undo.current?.();
+    undo.current = undefined;
+  };
+  const hold = () => {
+    const list = frame.current;
+    const above = list?.closest(".stage")?.querySelector<HTMLElement>(":scope > :not(.dock, [hidden])");
+    if (!list || !above || undo.current) return;
+    list.style.minHeight = `${list.getBoundingClientRect().height}px`;
+    above.style.flex = `0 1 ${above.getBoundingClientRect().height}px`;
+    undo.current = () => (list.style.minHeight = above.style.flex = "");
+  };
+  return { hold, release };
 }
 
 function isTyping(frame: HTMLElement | null): boolean {
@@ -94,6 +114,7 @@ export function DecisionList({ list, acts, isFolded, hasKeys, onOpen, outcomeOf 
     const timer = setTimeout(() => list.open("", Boolean(frame.current?.matches(":focus-within"))), OUTCOME_MS);
     return () => clearTimeout(timer);
   }, [isOver]);
+  useLayoutEffect(() => list.release, []);
   useLayoutEffect(() => {
     const card = frame.current?.querySelector<HTMLElement>(".slot:not([hidden]) > [tabindex]");
     if (!card || !state.wantsFocus) return;
@@ -102,13 +123,15 @@ export function DecisionList({ list, acts, isFolded, hasKeys, onOpen, outcomeOf 
   });
   const onPointerLeave = ({ pointerType }: PointerEvent) => {
     if (pointerType === "touch") return;
+    list.release();
     if (isOver && (state.hasActed || !frame.current?.matches(":focus-within"))) list.open("", false);
     else list.redraw();
   };
   const onKeyDown = (event: KeyboardEvent) => {
     const step = STEPS[event.key];
     const isInField = (event.target as Element).matches("input, textarea, select, .talk *");
-    if (!step || !hasKeys || isInField || event.ctrlKey || event.metaKey || event.altKey) return;
+    const isInterrupted = isOver && !state.hasActed; // the viewer may still be typing a reason
+    if (!step || !hasKeys || isInField || isInterrupted || event.ctrlKey || event.metaKey || event.altKey) return;
     event.preventDefault();
     const next = waiting.at((waiting.findIndex(({ key }) => key === openKey) + step) % waiting.length);
     if (next) open(next);
@@ -135,6 +158,7 @@ export function DecisionList({ list, acts, isFolded, hasKeys, onOpen, outcomeOf 
       aria-label="Open decisions"
       ref={frame}
       style={{ height: state.height || "" }}
+      onPointerMove={({ pointerType }) => pointerType !== "touch" && list.hold()}
       onPointerLeave={onPointerLeave}
       onKeyDown={onKeyDown}
     >

@@ -62,13 +62,14 @@ function ofQuestions(all: [Asked, ...Asked[]]): Decision {
 
 function ofProposal(card: CardData, { select, review, hasGraph, clashes }: ProposalsProps): Decision {
   const { id, calls, vote } = card;
+  const needs = calls?.needs ?? vote?.needs;
   const objectors = calls ? objectorsTo(calls.rows) : objectionsTo(card).map(({ voter }) => voter);
   const line = (
     <>
       {!calls && <Letter card={card} />}
       <Line title={calls ? headingOf(calls) : card.heading} about={calls ? "" : `by ${card.by}`} objectors={objectors}>
         {!calls && vote?.scale && <span class="standing">{vote.scale.standing} · </span>}
-        {vote?.needs ? ["needs ", <b>{vote.needs}</b>] : card.waits}
+        {needs ? ["needs ", <b>{needs}</b>] : card.waits}
       </Line>
     </>
   );

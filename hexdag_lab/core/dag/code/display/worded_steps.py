@@ -63,6 +63,8 @@ class WordedStep(NamedTuple):
         operation: The name of its function.
         doc: The first line of that function's docstring, or the agent and the title of a task.
         has_code: Whether the diff has code for it, which it may share with other steps.
+        agent: Who takes it, if it is a new task without code; else empty.
+        title: The title of such a task.
     """
 
     sign: StepSign
@@ -71,6 +73,8 @@ class WordedStep(NamedTuple):
     doc: str
     settings: tuple[StepSetting, ...]
     has_code: bool
+    agent: str = ""
+    title: str = ""
 
     def __str__(self) -> str:
         return f"{self.sign} {self.text}"
@@ -122,7 +126,8 @@ def worded_step(old: DiffSide | None, new: DiffSide | None, *, has_code: bool) -
     name = side.entry.spec.name
     operation = side.source.call if side.source.call.isidentifier() else ""
     doc = _doc_of(side.source)
-    if not has_code and (task := task_of(side.entry.spec)):
+    task = None if has_code else task_of(side.entry.spec)
+    if task is not None:
         operation, doc = "", clean(f"A task for {task.agent}: {task.title}", MAX_DOC_LENGTH)
     if new is None:
         return WordedStep("-", name, operation, doc, (), has_code=False)
@@ -133,7 +138,10 @@ def worded_step(old: DiffSide | None, new: DiffSide | None, *, has_code: bool) -
     )
     if is_task(new.entry.spec):
         settings = tuple(_task_settings(settings, old, new, has_heading=not has_code))
-    return WordedStep("+" if old is None else "~", name, operation, doc, settings, has_code)
+    step = WordedStep("+" if old is None else "~", name, operation, doc, settings, has_code)
+    if old is None and task is not None:
+        return step._replace(agent=clean(task.agent, MAX_DOC_LENGTH), title=clean(task.title, MAX_DOC_LENGTH))
+    return step
 
 
 def _task_settings(
