@@ -77,6 +77,10 @@ def card_of(page, proposal):
     return page.locator(f'.dock [data-proposal="{proposal.id}"]')
 
 
+def line_of(scope, title):
+    return scope.get_by_role("region", name="Open decisions").get_by_role("button", name=title, expanded=False)
+
+
 def click(scope, name):
     """Playwright would scroll to a button, which a person should not have to."""
     button = scope.get_by_role("button", name=name, exact=True)
@@ -145,7 +149,7 @@ def test_twenty_proposals_and_sixteen_agents_leave_the_graph_its_room(pages, scr
         proposals = [look_at(run, f"db{n}", by=agents[n % 16]) for n in range(20)]
         page = pages.open(address, **SCREENS[screen])
         expect(page.get_by_role("list", name="Team")).to_contain_text("agent_0 waits for the vote on A", timeout=90_000)
-        page.get_by_role("group", name="Go to a proposal").get_by_role("button", name="Proposal T").click()
+        line_of(page, "Look at db19").click()
         assert page.locator(".team-line").bounding_box()["height"] < 50
         assert page.get_by_role("region", name="Graph").bounding_box()["height"] > 250
         click(card_of(page, proposals[-1]), "Approve")
@@ -204,12 +208,16 @@ def test_of_two_proposals_that_clash_only_the_one_in_the_graph_has_approve(pages
             added.vote(voter, "approve")
         added.wait(60)
         base = hx.Changeset.on(run.dag)
-        first, second = (run.propose(base.add_edge(*edge), by="dba") for edge in (("one", "two"), ("two", "one")))
+        first, second = (
+            run.propose(base.add_edge(up, down), by="dba", title=f"{up} first")
+            for up, down in (("one", "two"), ("two", "one"))
+        )
         page = pages.open(address, **LAPTOP)
         for drawn, hidden in ((first, second), (second, first), (first, second)):
             expect(card_of(page, drawn).get_by_role("button", name="Approve")).to_be_visible(timeout=90_000)
             expect(card_of(page, hidden).get_by_role("button", name="Approve")).to_have_count(0)
-            click(card_of(page, hidden), "Show in the graph")
+            expect(page.locator(".box-clash")).to_contain_text(hidden.title)
+            line_of(page, hidden.title).click()
         run.cancel()
 
 
@@ -266,6 +274,7 @@ def test_a_cell_has_its_buttons_in_sight_and_opens_the_review_of_new_code_in_pla
     cell.get_by_role("button", name="Approve").wait_for(timeout=90_000)
     cell.evaluate("(cell) => cell.scrollIntoView()")
     click(cell, "Approve")
+    line_of(cell, "Add restart").click()
     click(cell.get_by_role("article", name="Add restart"), "Review")
     expect(cell.get_by_text('return "restarted"')).to_be_visible()
     expect(cell.get_by_role("button", name="Approve")).to_be_in_viewport(ratio=1)
@@ -310,6 +319,8 @@ def test_a_review_in_a_cell_of_a_laptop_shows_the_graph_the_first_steps_and_the_
     cell = page.locator(".jp-Cell").nth(1).locator(".hexdag-workbench")
     cell.get_by_role("article", name="Six steps").wait_for(timeout=90_000)
     for title, parts in (("Six steps", [".stack:not(.beside)"]), ("Depth 3", [".stack:not(.beside)", ".rival"])):
+        if title != "Six steps":
+            line_of(cell, title).click()
         cell.get_by_role("article", name=title).get_by_role("button", name="Review").click()
         expect(cell.locator(".review [data-node]").first).to_be_visible()
         cell.evaluate("(cell) => cell.scrollIntoView()")
@@ -348,12 +359,3 @@ def test_proposals_on_a_small_graph_get_the_window_and_a_wave_names_what_is_scro
         node_of(page, "south_4").click()
         expect(page.get_by_text("↑ alert, root_cause")).to_be_in_viewport()
     assert pages.errors == []
-
-
-def test_a_decided_card_gives_its_place_to_an_open_one_that_is_out_of_sight(pages) -> None:
-    with incident() as (run, address):
-        first, *_, last = (look_at(run, service) for service in ("cache", "cart", "mail", "stock"))
-        page = pages.open(address, **LAPTOP)
-        card_of(page, first).hover()
-        first.withdraw()
-        expect(card_of(page, last)).to_be_in_viewport(ratio=0.9)

@@ -36,6 +36,8 @@ class WordedStepData(TypedDict):
     doc: str
     settings: Sequence[SettingData]
     has_code: bool
+    agent: NotRequired[str]  # of a new task without code, like `title`
+    title: NotRequired[str]
 
 
 class DiffData(TypedDict):

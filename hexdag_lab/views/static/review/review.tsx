@@ -7,13 +7,14 @@ import type { Acts, Go } from "../pages/actions.d.ts";
 import { ago, countdown } from "../workbench/format.js";
 import { Alerts } from "./alerts.tsx";
 import { ProposedAnswer } from "./answer.tsx";
+import { isObjection } from "./call_list.tsx";
 import { Tested } from "./case_test.tsx";
 import { Choices } from "./choices.tsx";
 import { Badge, Doubts, Figure, Link, Said } from "./controls.tsx";
 import { Buttons, isDecided, Limit, mayProposeAgain, ProposeAgain, summaryOf, useDeciding } from "./deciding.tsx";
 import { Terms } from "./evidence.tsx";
 import { Action, Advice, Change, Checks, Facts, Letter, Notes, Objective } from "./facts.tsx";
-import { outcomeOf, Relations, Scores, Since, Votes, Waits } from "./facts.tsx";
+import { outcomeOf, Relations, Scores, Since, Vote, Votes, Waits } from "./facts.tsx";
 import { useSeen, useSize } from "./hooks.ts";
 import { Host } from "./host.ts";
 import { counted } from "./numbers.ts";
@@ -61,6 +62,10 @@ function Proposal({ card, data, acts, to }: ProposalProps) {
   const hasSeenEnd = useSeen(end, !(card.source?.length || card.steps?.length));
   const objections = data.notes.filter((note) => note.is_objection);
   const notes = data.notes.filter((note) => !note.is_objection);
+  // A plan is long, so what speaks against it comes first.
+  const isPlan = card.steps?.some(({ agent }) => agent);
+  const against = card.ballots.filter((ballot) => isPlan && isObjection(ballot) && !ballot.is_edit);
+  const otherBallots = card.ballots.filter((ballot) => !against.includes(ballot));
   const isOpen = !isDecided(card) || card.renewable;
   const page = useRef<HTMLElement>(null);
   const isWide = (useSize(page)?.width ?? 0) >= MIN_WIDTH_FOR_BAR;
@@ -87,6 +92,13 @@ function Proposal({ card, data, acts, to }: ProposalProps) {
         <Heading card={card} data={data} to={to} />
         <div class="panels">
           <Alerts card={card} acts={acts} />
+          {against.length > 0 && (
+            <section class="panel votes" aria-label="Objections">
+              {against.map((ballot) => (
+                <Vote key={ballot.voter} of={ballot} isWeighed={!ballot.person} />
+              ))}
+            </section>
+          )}
           {!card.evidence && graph}
           <ProposedAnswer card={card} />
           <Scores card={card} />
@@ -127,7 +139,7 @@ function Proposal({ card, data, acts, to }: ProposalProps) {
               {hasVotesToShow(card) && (
                 <section class="panel">
                   <h3>{data.rivals.length ? `Votes on ${card.letter}` : "Votes"}</h3>
-                  <Votes card={card} hasBar={!hasBarBelow} />
+                  <Votes card={{ ...card, ballots: otherBallots }} hasBar={!hasBarBelow} />
                   {isOpen && card.evidence && <Facts card={card} />}
                   <Checks card={card} />
                 </section>

@@ -10,7 +10,7 @@ import { Empty, Tabs } from "../workbench/parts.js";
 import { AddStep } from "./add_step.tsx";
 import type { PageProps } from "./data.d.ts";
 import { isOpen } from "./decisions.js";
-import { Dock, hasTable } from "./dock.tsx";
+import { Dock } from "./dock.tsx";
 import { Header } from "./header.tsx";
 import { Pane } from "./pane.tsx";
 import { controlsOf, WholeDiscussion } from "./sections.tsx";
@@ -28,6 +28,7 @@ export function RunPage({ bench, parts, graph, Frame = "main" }: PageProps) {
   hasShownGraph.current ||= tab === "Graph";
   const [proposal, setProposal] = useState("");
   const [clashes, setClashes] = useState<string[]>([]);
+  const [height, setHeight] = useState(0); // of the tab's content, once the viewer has dragged its edge
   const [isAdding, setAdding] = useState(false);
   // A cell has no page Review, so the review takes the place of the tabs' content.
   const [reviewed, setReviewed] = useState("");
@@ -65,7 +66,7 @@ export function RunPage({ bench, parts, graph, Frame = "main" }: PageProps) {
   const proposed = decisions
     .filter(isOpen)
     .flatMap((card) => card.added?.rows.filter(({ sign }) => sign === "+") ?? []);
-  const fits = run.nodes + proposed.length <= MAX_SMALL || hasTable(parts);
+  const fits = run.nodes + proposed.length <= MAX_SMALL && !height;
   const form = isAdding && changes && choices && (
     <AddStep key="form" choices={choices} selected={node?.node ?? ""} acts={changes} close={() => setAdding(false)} />
   );
@@ -84,7 +85,7 @@ export function RunPage({ bench, parts, graph, Frame = "main" }: PageProps) {
         </Team>
       )}
       {(TIME_TABS.includes(shown) || run.past) && <Moments run={run} go={go} />}
-      <div class="stage">
+      <div class={height ? "stage is-dragged" : "stage"} style={{ "--dragged": `${height}px` }}>
         <section class="picture" aria-label="Graph" hidden={shown !== "Graph"}>
           {graph({
             fits,
@@ -125,6 +126,7 @@ export function RunPage({ bench, parts, graph, Frame = "main" }: PageProps) {
             bench={bench}
             parts={parts}
             form={form}
+            resize={setHeight}
             selected={proposal}
             select={showProposal}
             review={review}
