@@ -5,34 +5,42 @@ The question's cell, the tab Findings, an answer's card and the report all show 
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Sequence
 
 from hexdag_lab.core.base.safe_text import clean, safe, safe_line
 from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.wording import spell_cost
-from hexdag_lab.core.dag.answer import NEW_WORDS
+from hexdag_lab.core.dag.answer import NEW_WORDS, REPAIR
 from hexdag_lab.core.dag.code.display.exported_answers import question_of
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.tasks import task_of
+from hexdag_lab.core.machine.answers import computes, standing_answer
 from hexdag_lab.core.machine.explain import answers as answer_words
 from hexdag_lab.core.machine.explain.outdated import why_outdated
 from hexdag_lab.core.machine.proposals import answer_reviews
 from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.steps.record import StepEntry
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.runs.plan import why_no_note
-from hexdag_lab.core.runs.run import NodeRecord, NodeState
+from hexdag_lab.core.runs.run import NodeRecord, NodeState, Tried
 from hexdag_lab.core.votes.ballot import Choice
 from hexdag_lab.runtime.publish import run_view
+from hexdag_lab.runtime.publish.conversations.tries import TRY
 from hexdag_lab.runtime.publish.run_view import RunView
-from hexdag_lab.runtime.publish.step_list import RecordedStep
+from hexdag_lab.serialization.preview import parts_of
 
-from .finding_data import FindingLine, FindingPhase, FindingReview, NodeFinding, ResultPart, StaleWords
+from .finding_data import FindingLine, FindingPhase, FindingReview, NodeFinding, ResultPart, StaleWords, TableAddress
 from .result_changes import compare_results
-from .result_parts import parts_of_preview
+from .result_parts import remark, result_parts
+from .steps import latest_step
+from .table_cells import format_single
 
 MAX_LINE, MAX_ERROR = 200, 2000  #: characters
-REPAIR = "Repair the code, so that it works on the present data"
 HIDDEN = "Not shown, because of preview=False."
+NO_PREVIEW = "Nothing of this result is shown."
+NO_RESULT = "An input has changed since, so its code runs only after a yes."
+UNSEEN = "nobody has reviewed this result"
 
 _STATES: dict[NodeState, FindingPhase] = {
     NodeState.RUNNING: "working",
@@ -52,14 +60,12 @@ def finding_line(view: RunView, node: str) -> FindingLine:
     proposal = _open_answer(state, node)
     line = _empty_line(spec, "proposed" if proposal else _STATES.get(rec.state, "waiting"))
     answer = answer_words.proposed_answer(state, proposal) if proposal else answer_words.answer_of_node(state, node)
-    if line["state"] == "working":
-        text = view.why(node) or _latest_step(view, node)
-    elif line["state"] not in ("done", "proposed"):
-        text = _error(view, node) or view.why(node) or "waits for its turn"
-    elif _is_hidden(view, node):
+    if line["state"] not in ("done", "proposed"):
+        text = _error(state, node) or _describe_work(view, node)
+    elif is_hidden(state, node):
         text = HIDDEN
     else:
-        text = _MARKUP.sub("", (answer and answer.words) or view.result_preview(node).text)
+        text = _MARKUP.sub("", (answer and answer.words) or _describe_result(view, node))
     line["text"] = clean(masked_words(text), MAX_LINE)
     if line["state"] == "done":
         line["mark"] = _mark(state, node, answer)
@@ -73,22 +79,22 @@ def finding_of(view: RunView, node: str) -> NodeFinding:
         return proposed_finding(view, proposal.id)
     rec, spec = state.nodes[node], state.dag.nodes[node]
     finding = _bare_finding(view, spec, finding_line(view, node))
-    finding["is_hidden"] = _is_hidden(view, node)
+    finding["is_hidden"] = is_hidden(state, node)
     if (answer := answer_words.answer_of_node(state, node)) is not None:
         finding["code"] = answer.code
-        finding["remarks"] = [remark for remark in answer.remarks if remark != answer_words.HIDDEN_WORDS]
+        finding["remarks"] = [text for text in answer.remarks if text != answer_words.HIDDEN_WORDS]
         finding["words"] = "" if finding["is_hidden"] else answer.words
     approved = answer_reviews.approved_answer(state, node) if spec.answer else None
     if rec.state is NodeState.FAILED:
-        finding["error"] = _error(view, node)
-        finding["repair"] = REPAIR if spec.answer and finding["takes_notes"] else ""
+        finding["error"] = _error(state, node)
+        finding["repair"] = REPAIR if standing_answer(state, node) and finding["takes_notes"] else ""
     if rec.state is not NodeState.SUCCEEDED:
         answers = [other for other in map(state.proposals.get, rec.decisions) if other and other.is_answer]
         if answers and answers[-1] is not approved and not finding["is_hidden"]:
             _add_reviews(finding, view, answers[-1])
         return finding
 
-    finding["result"] = _result(view, node, is_hidden=finding["is_hidden"])
+    finding["result"] = [remark(HIDDEN)] if finding["is_hidden"] else _result(view, node, rec) or [remark(NO_PREVIEW)]
     if cause := why_outdated(state, node, {}):
         finding["remarks"].insert(0, f"Stale: {safe(cause)}")
     if approved is not None:
@@ -113,12 +119,14 @@ def proposed_finding(view: RunView, proposal: str) -> NodeFinding:
     finding.update({"words": answer.words, "code": answer.code, "proposal": proposal, "is_hidden": answer.is_hidden})
     if (alert := answer_words.answer_alert(state, record)) is not None:
         finding["remarks"] = [alert["headline"], *alert["details"]]
-    finding["result"] = [_remark(HIDDEN)] if answer.is_hidden else _tried_result(view, record)
+    result = [] if answer.is_hidden else _tried_result(view, record)
     earlier = answer_reviews.earlier_answer(state, record)
-    if earlier is not None and finding["result"] and (earlier_result := _tried_result(view, earlier)):
-        finding["result"] = compare_results(finding["result"], earlier_result).parts
+    if earlier is not None and result and (earlier_result := _tried_result(view, earlier)):
+        result = compare_results(result, earlier_result).parts
+    finding["result"] = result or [remark(HIDDEN if answer.is_hidden else NO_RESULT)]
     _add_reviews(finding, view, record)
-    finding["byline"] = ["Proposed by ", finding["agent"], " · not approved yet"]
+    outcome = f" · {record.state.value.lower()}" if record.terminal else " · not approved yet"
+    finding["byline"] = ["Proposed by ", finding["agent"], outcome]
     return finding
 
 
@@ -131,7 +139,7 @@ def _empty_line(spec: NodeSpec, state: FindingPhase) -> FindingLine:
 def _bare_finding(view: RunView, spec: NodeSpec, line: FindingLine) -> NodeFinding:
     state = view.state
     rec = state.nodes.get(spec.name, NodeRecord())
-    steps = _steps(view, spec.name)
+    tries, steps = _count_steps(view, spec)
     is_open = spec.name in state.nodes and state.queue is None and not state.finished
     return {
         **line,
@@ -145,8 +153,8 @@ def _bare_finding(view: RunView, spec: NodeSpec, line: FindingLine) -> NodeFindi
         "remarks": [],
         "reviews": [],
         "sent_back": 0,
-        "tries": sum(map(_is_try, steps)),
-        "steps": len(steps),
+        "tries": tries,
+        "steps": steps,
         "cost": spell_cost(rec.calls.cost, is_estimate=bool(rec.calls.estimated)) if rec.calls.cost else "",
         "version": 0,
         "proposal": "",
@@ -164,20 +172,18 @@ def _open_answer(state: RunState, node: str) -> Proposal | None:
     return proposal if proposal is not None and proposal.is_answer and not proposal.terminal else None
 
 
-def _is_hidden(view: RunView, node: str) -> bool:
-    """An agent may quote what it has read, so its task is hidden with any node above it."""
-    spec = view.dag.nodes[node]
-    if spec.hides_result:
-        return True
-    return spec.agent is not None and bool(answer_reviews.hidden_nodes(view.state, node))
+def is_hidden(state: RunState, node: str) -> bool:
+    """Whether `preview=False` hides a node's result. An agent's code may return any input, so that is inherited."""
+    spec = state.dag.nodes[node]
+    return spec.hides_result or (computes(state, spec) and bool(answer_reviews.hidden_nodes(state, node)))
 
 
-def _error(view: RunView, node: str) -> str:
-    rec = view.state.nodes[node]
+def _error(state: RunState, node: str) -> str:
+    rec = state.nodes[node]
     if rec.failure is None or rec.state is not NodeState.FAILED:
         return ""
-    if _is_hidden(view, node):  # its message may quote a value
-        return f"{rec.failure.kind}. Its message is not shown, because of preview=False."
+    if answer_reviews.hidden_nodes(state, node):  # its message may quote a value
+        return f"{rec.failure.kind}. Because of preview=False, only run.why({node!r}) has its message."
     return clean(masked_words(str(rec.failure)), MAX_ERROR)
 
 
@@ -189,61 +195,91 @@ def _mark(state: RunState, node: str, answer: answer_words.ShownAnswer | None) -
     if answer.stale:
         return f"words for {answer.stale}"
     marks = {answer_words.NOT_COMPUTED: "not computed", answer_words.NOT_REVIEWED: "not reviewed"}
-    return next((mark for remark, mark in marks.items() if remark in answer.remarks), "")
+    return next((mark for text, mark in marks.items() if text in answer.remarks), "")
 
 
-# -- steps
+def _describe_work(view: RunView, node: str) -> str:
+    """Say what a node waits for, or what it does, as in "calls find_product(name='rope')"."""
+    state = view.state
+    if why := view.why(node):
+        # After its first words, the reason may quote a call or a question.
+        return re.split(r"[:(]", why)[0].strip() if answer_reviews.hidden_nodes(state, node) else why
+    if state.nodes[node].state is not NodeState.RUNNING:
+        return "waits for its turn"
+    if not _has_conversation(state.dag.nodes[node]):
+        return "is running"
+    latest = latest_step(view, node, most=MAX_LINE, with_plots=False)
+    step = latest["step"]
+    if step is None or not step["arguments"]:
+        return latest["doing"]
+    return f"{latest['doing']}({', '.join(f'{name}={text}' for name, text in step['arguments'])})"
 
 
-def _steps(view: RunView, node: str) -> list[RecordedStep]:
-    spec = view.dag.nodes.get(node)
-    if spec is None or spec.agent is None or spec.each is not None:
-        return []
-    return run_view.steps_in(view, node, None, previews=True)
+def _has_conversation(spec: NodeSpec) -> bool:
+    return spec.agent is not None and spec.each is None
 
 
-def _is_try(step: RecordedStep) -> bool:
-    return step.kind == "tool" and step.name == "python"
-
-
-def _latest_step(view: RunView, node: str) -> str:
-    """Say what a node at work does, as in "Step 4: calls find_product(name='rope')"."""
-    steps = _steps(view, node)
-    if not steps:
-        return "is at work"
-    tools = [step for step in steps if step.kind != "model"]
-    if not tools:
-        return f"Step {len(steps)}: has asked its model"
-    step = tools[-1]
-    is_over = step.state not in ("running", "waiting")
-    if _is_try(step):
-        number = sum(map(_is_try, steps))
-        return f"is reading the output of try {number}" if is_over else f"is running try {number}"
-    call = step.name if _is_hidden(view, node) else step.title
-    return f"Step {steps.index(step) + 1}: {'has called' if is_over else 'calls'} {call}"
+def _count_steps(view: RunView, spec: NodeSpec) -> tuple[int, int]:
+    """Return the numbers of a node's tries, and of all its steps. This reads none of them."""
+    if not _has_conversation(spec) or view.state.queue is not None:
+        return 0, 0
+    entries = run_view.step_reader(view).passes(spec.name).entries(None)
+    tries = [entry for entry in entries if isinstance(entry, StepEntry) and entry.intent.name == TRY]
+    return len(tries) if computes(view.state, spec) else 0, len(entries)
 
 
 # -- results
 
 
-def _remark(text: str) -> ResultPart:
-    return {"kind": "remark", "name": "", "text": text}
+def _describe_result(view: RunView, node: str) -> str:
+    preview = view.result_preview(node)
+    if preview.kind == "number":
+        return format_single(preview.data, "")
+    if preview.kind == "parts":
+        return ", ".join(name for name, _ in parts_of(preview))
+    return {"table": f"A table of {preview.text}", "image": "A picture"}.get(preview.kind, preview.text)
 
 
-def _result(view: RunView, node: str, *, is_hidden: bool) -> list[ResultPart]:
-    return [_remark(HIDDEN)] if is_hidden else parts_of_preview(view.result_preview(node))
+def _result(view: RunView, node: str, rec: NodeRecord | Tried, proposal: str = "") -> list[ResultPart]:
+    """Return the parts of a result. A table that lacks its file gets the address under which a page asks for it."""
+    parts = result_parts(view, node, rec)
+    numbers: Counter[str] = Counter()
+    for place, part in enumerate(parts):
+        if "table" not in part:
+            continue
+        name = part["name"]
+        if "csv" not in part["table"]:
+            address = TableAddress(
+                run=view.id, node=node, proposal=proposal, fence=rec.fence, name=name, number=numbers[name]
+            )
+            parts[place] = {**part, "address": address}
+        numbers[name] += 1
+    return parts
+
+
+def tried_answer(state: RunState, proposal: Proposal) -> Tried | None:
+    """Return the record of the result with which an answer was proposed."""
+    trial = state.trials.get(proposal.id)
+    return trial.nodes.get(proposal.answered_node) if trial is not None and proposal.is_answer else None
 
 
 def _tried_result(view: RunView, proposal: Proposal) -> list[ResultPart]:
-    answer = run_view.ProposalView(proposal, view.state, read=run_view.reader_of(view)).proposed_answer
-    return [] if answer is None else parts_of_preview(answer.preview)
+    tried = tried_answer(view.state, proposal)
+    answer = run_view.ProposalView(proposal, view.state).proposed_answer
+    if tried is None or answer is None or answer.hidden:
+        return []
+    return _result(view, proposal.answered_node, tried, proposal.id)
 
 
 def _stale_words(view: RunView, finding: NodeFinding, cause: str, approved: Proposal | None) -> StaleWords:
-    earlier = [] if approved is None or finding["is_hidden"] else _tried_result(view, approved)
+    node = finding["node"]
+    answer, result = view.dag.nodes[node].answer, view.state.nodes[node].result
+    is_same = answer is not None and result is not None and answer.result_digest == result.sha256
+    earlier = [] if approved is None or is_same or finding["is_hidden"] else _tried_result(view, approved)
+    change = compare_results(finding["result"], earlier).summary if earlier else ""
     return {
         "headline": f"Written for {cause}.",
-        "change": compare_results(finding["result"], earlier).summary if earlier else "",
+        "change": "The result is the same." if is_same else change,
         "earlier": earlier,
         "note": NEW_WORDS if finding["takes_notes"] else "",
     }
@@ -276,21 +312,25 @@ def _add_reviews(finding: NodeFinding, view: RunView, latest: Proposal) -> None:
 
 
 def _byline(view: RunView, finding: NodeFinding, approved: Proposal | None, stale: str) -> list[str]:
-    rec = view.state.nodes[finding["node"]]
+    rec, answer = view.state.nodes[finding["node"]], view.dag.nodes[finding["node"]].answer
+    agent, version = finding["agent"], f"v{finding['version']}" if finding["version"] else ""
     if rec.set_by:
         return ["Set by ", rec.set_by, ", and not computed"]
-    if not finding["agent"]:
+    if not agent:
         return []
-    approvers = () if approved is None else answer_reviews.review_of(view.state, approved).approvers
+    if answer is not None and answer.is_edited:
+        return ["By ", agent, f", and edited since · {UNSEEN}"]
+    approvers = () if approved is None else answer_reviews.review_of(view.state, approved, view._viewer).approvers
     finding["is_checked"] = bool(approvers)
+    origin = f" in {answer.given_in[0]}" if answer is not None and answer.given_in else ""  # a fork lacks the votes
     if stale:
-        code = f"approved code of v{finding['version']}" if approvers else f"code of {finding['agent']}"
-        return [f"Ran again on new data, without a model · {code} · nobody has reviewed this result"]
-    pieces = ["By ", finding["agent"]]
+        cause = " on new data" if stale == "earlier data" else ""
+        code = [f"approved code of {version}", "", ""] if approvers else ["code by ", agent, origin]
+        return [f"Ran again{cause}, without a model · {code[0]}", code[1], f"{code[2]} · {UNSEEN}"]
+    pieces = ["By ", agent]
     if approvers:
         pieces += [" · approved by ", *_names(approvers)]
-    facts = [f"v{finding['version']}" if finding["version"] else "", finding["cost"]]
-    return [*pieces, "".join(f" · {fact}" for fact in facts if fact)]
+    return [*pieces, origin + (f" · {version}" if version else "")]
 
 
 def _names(names: Sequence[str]) -> list[str]:

@@ -15,7 +15,8 @@ class ResultTable(TypedDict):
     labels: int  # how many of the columns are its index
     numeric: list[bool]
     rows: list[list[str]]
-    csv: NotRequired[str]  # the file, if `rows` are all; a longer table is asked for with `TableAddress`
+    is_cut: bool
+    csv: NotRequired[str]  # the file of a small table; any other is asked for with its `TableAddress`
     was: NotRequired[list[tuple[int, int, str]]]  # row, column and earlier text of each changed cell
     new_rows: NotRequired[list[int]]
 
@@ -26,8 +27,13 @@ class TableAddress(TypedDict):
     run: str
     node: str
     proposal: str
-    digest: str  # of the result that the reader sees
-    part: int
+    fence: int  # of the attempt whose result the reader sees
+    name: str
+    number: int  # among the tables of that name
+
+
+class TableFile(TypedDict):
+    csv: str
 
 
 class ResultPart(TypedDict):

@@ -16,7 +16,7 @@ from hexdag_lab.core.dag.node import NodeSpec, part_of
 from hexdag_lab.core.dag.shown_tasks import shown_params
 from hexdag_lab.core.dag.structure.entry import unbound_params
 from hexdag_lab.core.dag.tasks import task_of
-from hexdag_lab.core.machine.explain.answers import answer_of_node
+from hexdag_lab.core.machine.answers import computes
 from hexdag_lab.core.machine.explain.forgotten_actions import risks_of_note
 from hexdag_lab.core.machine.explain.notes import is_unread, status_of_note
 from hexdag_lab.core.machine.explain.outdated import outdated
@@ -34,7 +34,7 @@ from hexdag_lab.scores.metrics import numbers_to_json
 from hexdag_lab.serialization.preview import EXACT
 
 from . import run_panel, wording
-from .answers import answer_data
+from .finding import finding_of
 from .queue_panel import with_stage_states
 from .readable import readable
 
@@ -48,7 +48,7 @@ def node_panel(view: RunView, name: str, found: NodeMetrics, lines: Sequence[Lin
     rec = with_stage_states(state).nodes[name]
     spec = state.dag.nodes[name]
     task = task_of(spec)
-    answer = answer_of_node(state, name)
+    has_finding = state.queue is None and (task is not None or computes(state, spec))
     return {
         "node": name, "state": rec.state.value, "why": _why(view, name),
         "stale": outdated(state).get(name, ""), "set_by": rec.set_by, "seconds": round(rec.seconds, 3),
@@ -66,7 +66,7 @@ def node_panel(view: RunView, name: str, found: NodeMetrics, lines: Sequence[Lin
         "below": sorted(state.dag.dependents(name))[:MOST_INPUTS],
         "needed_by": needed_by(state.dag, state.inputs, name),
         "task": None if task is None else task._replace(title=task.shown_title, text=masked_words(task.text))._asdict(),
-        "answer": None if answer is None else answer_data(answer),
+        "finding": finding_of(view, name) if has_finding else None,
         "map": None if spec.each is None or is_stage(state, name) else _map(spec.each, rec.items),
         "notes": _notes(state, name), "note_risks": risks_of_note(state, name) if state.queue is None else [],
         "takes_notes": state.queue is None and not state.finished and why_no_note(name, rec, spec.agent) is None,

@@ -9,6 +9,7 @@ from typing import NamedTuple, TypeVar
 from hexdag_lab.core.base.wording import counted
 
 from .finding_data import ResultPart, ResultTable
+from .table_cells import is_same_number
 
 Key = TypeVar("Key")
 
@@ -57,7 +58,7 @@ def _marked(part: ResultPart, earlier: ResultPart | None, counts: Counter[str]) 
     if "table" in part:
         table, table_counts = _marked_table(part["table"], earlier["table"])
         table_counts["resized"] = part["text"] != earlier["text"] and not table_counts.keys() & _SHAPE_CHANGES
-        table_counts["cut"] = "csv" not in part["table"] or "csv" not in earlier["table"]
+        table_counts["cut"] = part["table"]["is_cut"] or earlier["table"]["is_cut"]
         counts.update(table_counts)
         return {**part, "table": table, "change": _joined(_table_clauses(table_counts))}
     counts["values"] += part["kind"] == "number"
@@ -84,11 +85,15 @@ def _marked_table(table: ResultTable, earlier: ResultTable) -> tuple[ResultTable
             continue
         cells = [(place, old_row[old_place]) for place, old_place in shared if place >= width]
         values += len(cells)
-        was += [(number, place, text) for place, text in cells if text != row[place]]
+        was += [(number, place, text) for place, text in cells if not _is_same(table, place, text, row[place])]
     counts = Counter({"values": values, "changed values": len(was), "new rows": len(new_rows)})
     counts.update({"gone rows": len(earlier_rows), "new columns": len(columns) - len(shared)})
     counts["gone columns"] = len(places)
     return {**table, "was": was, "new_rows": new_rows}, +counts
+
+
+def _is_same(table: ResultTable, place: int, one: str, other: str) -> bool:
+    return one == other or (table["numeric"][place] and is_same_number(one, other))
 
 
 def _key_width(table: ResultTable, earlier: ResultTable) -> int:

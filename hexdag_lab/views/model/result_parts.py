@@ -1,36 +1,158 @@
-"""A result as people read it: a flat list of texts, numbers, tables and pictures."""
+"""A result as people read it: a flat list of texts, numbers, tables and pictures.
+
+A worker's preview has ten rows of a table, which is too little for an answer. So a small result is read itself, if it
+is plain data. Showing a result never loads a pickle."""
 
 from __future__ import annotations
 
-from hexdag_lab.core.base.safe_text import safe, safe_line
-from hexdag_lab.core.base.wording import and_more
-from hexdag_lab.serialization.preview import Preview, parts_of
+import json
+from base64 import b64encode
+from collections.abc import Iterator
+from contextlib import suppress
+from functools import lru_cache
+from itertools import islice
+from typing import Any
 
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.safe_text import safe
+from hexdag_lab.core.runs.run import NodeRecord, Tried
+from hexdag_lab.core.runs.value import DATA_CODECS
+from hexdag_lab.runtime.publish import run_view
+from hexdag_lab.runtime.publish.run_view import RunView
+from hexdag_lab.serialization.masks import masked_by_name
+from hexdag_lab.serialization.picture import Picture
+from hexdag_lab.serialization.preview import Preview, parts_of, preview_of
+from hexdag_lab.support.environment_secrets import environment_secrets
+
+from . import table_cells
 from .finding_data import ResultPart
 from .readable import readable
+from .result_tables import Grid, grid_of, grid_of_preview, is_scalar, table_part
+
+MAX_READ, MAX_PICTURE = 8_000_000, 1_000_000  #: bytes
+MAX_PARTS, MAX_DEPTH = 40, 3
+MAX_SINGLE = 4  #: numbers of a dict that stand alone beside its tables and pictures; more become a table
+
+
+def remark(text: str) -> ResultPart:
+    return {"kind": "remark", "name": "", "text": text}
+
+
+def result_parts(view: RunView, node: str, rec: NodeRecord | Tried) -> list[ResultPart]:
+    """Return the result in a record, as far as its preview allows."""
+    if rec.result is None:
+        return []
+    if not rec.result.sha256:  # it is only in the memory of workers
+        return parts_of_preview(run_view.preview(run_view.reader_of(view), node, rec))
+    known = _known_parts(rec.result.sha256, rec.preview and rec.preview.sha256, tuple(environment_secrets()))
+    if known:
+        return list(known)
+    preview = run_view.preview(run_view.reader_of(view), node, rec)
+    if preview.kind == "none":
+        return parts_of_preview(preview)
+    with suppress(HexdagError, OSError, ImportError):  # the store may be away, or this process may lack Polars
+        parts = parts_of_preview(preview)
+        if rec.result.codec in DATA_CODECS and rec.result.size <= MAX_READ:
+            value = run_view.reader_of(view)(node, rec.fence, rec.result)
+            if is_preview_of(preview, value):
+                parts = parts_of_value(value)
+        known[:] = parts
+    return list(parts)
+
+
+@lru_cache(maxsize=64)
+def _known_parts(*key: object) -> list[ResultPart]:
+    """Return a list to fill. A screen asks for a result at each update of its run."""
+    return []
+
+
+def is_preview_of(preview: Preview, value: Any) -> bool:
+    """Whether a preview shows the value itself. If its node has `preview=some_function`, no more may be shown."""
+    return json.dumps(_without_statistics(preview)) == json.dumps(_without_statistics(preview_of(value)))
+
+
+def _without_statistics(preview: Preview) -> Any:
+    """Those of a large table depend on the time that the worker had."""
+    if preview.kind == "parts":
+        return [(name, _without_statistics(part)) for name, part in parts_of(preview)]
+    if preview.kind == "table":
+        return preview.text, preview.data["rows"], preview.data.get("index")
+    return preview[:3]
+
+
+def pieces_of(value: Any, name: str = "", depth: int = MAX_DEPTH) -> Iterator[tuple[str, Any]]:
+    """Yield the names and values that become the parts of a result. A table is yielded as a `Grid`."""
+    if (grid := grid_of(value)) is not None:
+        yield name, grid
+        return
+    if not (depth and isinstance(value, dict | list | tuple) and value):
+        yield name, value
+        return
+    items = dict(value) if isinstance(value, dict) else dict(enumerate(value, 1))
+    scalars = {key: item for key, item in items.items() if is_scalar(item)}
+    if isinstance(value, dict) and len(scalars) > MAX_SINGLE:
+        yield name, grid_of(scalars)
+        items = {key: item for key, item in items.items() if key not in scalars}
+    for key, item in items.items():
+        label = table_cells.format_text(key) if isinstance(value, dict) or name else ""
+        yield from pieces_of(masked_by_name(key, item), _joined(name, label), depth - 1)
+
+
+def _joined(name: str, key: str) -> str:
+    return " / ".join(filter(None, (name, key)))
+
+
+def parts_of_value(value: Any) -> list[ResultPart]:
+    pieces = pieces_of(value)
+    parts = [part for name, piece in islice(pieces, MAX_PARTS) for part in _parts_of_piece(piece, name)]
+    return parts + _left_out(sum(1 for _ in pieces))
+
+
+def _parts_of_piece(piece: Any, name: str) -> list[ResultPart]:
+    if isinstance(piece, Grid):
+        return [table_part(piece, name)]
+    if isinstance(piece, Picture) and len(piece.png) <= MAX_PICTURE:
+        return [_picture(b64encode(piece.png).decode(), name)]
+    if table_cells.is_number(piece):
+        return [{"kind": "number", "name": name, "text": table_cells.format_single(piece, name)}]
+    if is_scalar(piece) and not isinstance(piece, str):
+        return [{"kind": "text", "name": name, "text": table_cells.format_single(piece, name)}]
+    return parts_of_preview(preview_of(piece), name)
+
+
+def _picture(base64: str, name: str) -> ResultPart:
+    return {"kind": "picture", "name": name, "text": "a picture", "picture": f"data:image/png;base64,{base64}"}
+
+
+def _left_out(count: int) -> list[ResultPart]:
+    return [remark(f"It has {count:,} more, which run.result(…) returns.")] if count else []
 
 
 def parts_of_preview(preview: Preview, name: str = "") -> list[ResultPart]:
     shown = readable(preview)
-    part: ResultPart = {"kind": "remark", "name": safe_line(name), "text": safe(shown.text)}
     if shown.kind == "parts":
-        parts = [each for key, inner in parts_of(shown) for each in parts_of_preview(inner, f"{name} {key}".strip())]
-        if shown.data["more"]:
-            parts.append({"kind": "remark", "name": "", "text": and_more(shown.data["more"])})
-        return parts
-    if shown.kind == "table":
-        index = shown.data.get("index", {"names": [], "rows": [[]] * len(shown.data["rows"])})
-        heads = [*index["names"], *(column["name"] for column in shown.data["columns"])]
-        pairs = zip(index["rows"], shown.data["rows"], strict=False)
-        rows = [[safe(str(cell)) for cell in (*labels, *row)] for labels, row in pairs]
-        part["kind"] = "table"
-        part["table"] = {"heads": heads, "labels": len(index["names"]), "numeric": [False] * len(heads), "rows": rows}
-    elif shown.kind == "image":
-        part["kind"] = "picture"
-        part["picture"] = f"data:image/png;base64,{shown.data['base64']}"
+        named = [(_joined(name, safe(key)), inner) for key, inner in parts_of(shown)]
+        return [part for key, inner in named for part in parts_of_preview(inner, key)] + _left_out(shown.data["more"])
+    if shown.kind == "table" and len(shown.data.get("shape", ())) <= 2:
+        return [_table_of_preview(shown, name)]
+    if shown.kind == "image":
+        return [_picture(shown.data["base64"], name)]
+    if shown.kind == "number":
+        return [{"kind": "number", "name": name, "text": table_cells.format_single(shown.data, name)}]
+    part: ResultPart = {"kind": "remark" if shown.kind == "none" else "text", "name": name, "text": safe(shown.text)}
+    if shown.kind == "markdown":
+        part["kind"] = "markdown"
     elif shown.kind == "chart":
-        part["kind"] = "chart"
-        part["chart"] = shown.data
-    elif shown.kind in ("markdown", "text", "number"):
-        part["kind"] = shown.kind  # type: ignore[typeddict-item]
+        part.update({"kind": "chart", "chart": shown.data})
     return [part] if shown.text else []
+
+
+def _table_of_preview(shown: Preview, name: str) -> ResultPart:
+    part = table_part(grid_of_preview(shown.data), name)
+    table = part["table"]
+    if "shape" not in shown.data:  # records, whose text has their number
+        part["text"] = safe(shown.text)
+        table["is_cut"] = "first" in shown.text
+    if table["is_cut"] or any("…" in cell for row in (table["heads"], *table["rows"]) for cell in row):
+        table.pop("csv", None)
+    return part

@@ -4,6 +4,7 @@ The markup is ours, and every text is escaped. An untrusted notebook drops style
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from html import escape
 
@@ -29,7 +30,8 @@ def finding_html(finding: NodeFinding) -> str:
     blocks += [f"<p {_BANNER}>{escape(remark)}</p>" for remark in finding["remarks"]]
     pieces = [escape(piece) for piece in finding["byline"]]
     if byline := "".join(f"<b>{piece}</b>" if place % 2 else piece for place, piece in enumerate(pieces)):
-        blocks.append(f"<p {_DIM}>{byline}</p>")
+        cost = f" · {finding['cost']}" if finding["cost"] else ""
+        blocks.append(f"<p {_DIM}>{byline}{cost}</p>")
     if code := finding["code"]:
         label = f"Code, {counted(len(code.splitlines()), 'line')}"
         blocks.append(_fold(label, f"<pre {_CODE}>{escape(code)}</pre>"))
@@ -87,11 +89,14 @@ def _table_html(table: ResultTable) -> str:
 
 
 def finding_text(finding: NodeFinding) -> str:
-    """Return the same as plain text, with the code at its end."""
+    """Return the same as plain text, with the code at its end.
+
+    It has no cost, and no version for a new answer, so that nbval finds the same text after each run."""
     stale = finding["stale_words"]
     blocks = [f"{stale['headline']} {stale['change']}".strip()] if stale else []
     blocks += [finding["words"], _status(finding), result_text(finding["result"]), *finding["remarks"]]
-    return "\n\n".join(filter(None, [*blocks, "".join(finding["byline"]), finding["code"].rstrip()]))
+    byline = re.sub(r" · v\d+$", "", "".join(finding["byline"]))
+    return "\n\n".join(filter(None, [*blocks, byline, finding["code"].rstrip()]))
 
 
 def result_text(parts: Sequence[ResultPart]) -> str:

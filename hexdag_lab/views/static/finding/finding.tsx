@@ -4,9 +4,10 @@ import { Clock } from "lucide-preact";
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { Sign } from "../graph/states.tsx";
-import type { NodeFinding, FindingReview } from "../messages.d.ts";
+import type { FindingReview, NodeFinding } from "../messages.d.ts";
 import { Doubts, Said } from "../review/controls.tsx";
 import { counted } from "../review/numbers.ts";
+import { PythonCode } from "../text/code.tsx";
 import { Markdown } from "../text/markdown.tsx";
 import { Result } from "./result.tsx";
 
@@ -124,7 +125,7 @@ export function Provenance({ of, tries, children }: Props) {
   const [open, setOpen] = useState<string>();
   const folds = new Map<string, Fold>();
   const lines = of.code.trimEnd().split("\n").length;
-  if (of.code) folds.set("code", [`Code, ${counted(lines, "line")}`, <pre class="finding-code">{of.code}</pre>]);
+  if (of.code) folds.set("code", [`Code, ${counted(lines, "line")}`, <PythonCode code={of.code} />]);
   if (tries && of.tries) folds.set("tries", [of.tries === 1 ? "1 try" : `${of.tries} tries`, tries]);
   else if (tries && of.steps) folds.set("tries", [counted(of.steps, "step"), tries]);
   if (of.reviews.length) folds.set("reviews", [reviewsLabel(of), <Reviews all={of.reviews} />]);
@@ -137,6 +138,7 @@ export function Provenance({ of, tries, children }: Props) {
           <span>
             {of.is_checked && <StateSign state="done" />}
             {of.byline.map((piece, place) => (place % 2 ? <b>{piece}</b> : piece))}
+            {of.cost && ` · ${of.cost}`}
           </span>
         )}
         {[...folds].map(([key, [label]]) => (

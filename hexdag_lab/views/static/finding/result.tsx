@@ -1,6 +1,7 @@
 // A result at full height: texts, numbers, tables and pictures, side by side where there is room.
 
-import { useState } from "preact/hooks";
+import { useContext, useState } from "preact/hooks";
+import { Channel } from "../conversation/channel.ts";
 import type { ResultPart, ResultTable } from "../messages.d.ts";
 import { Chart } from "../node/charts.tsx";
 import type { ChartData } from "../node/data.d.ts";
@@ -55,7 +56,10 @@ function Body({ part, name = "result", sides = ["now", "earlier"] }: PartProps) 
       </p>
     );
   }
-  const show = (text: string) => (part.kind === "markdown" ? <Markdown text={text} /> : <pre dir="auto">{text}</pre>);
+  const show = (text: string) => {
+    if (part.kind === "markdown") return <Markdown text={text} />;
+    return text.includes("\n") ? <pre dir="auto">{text}</pre> : <p dir="auto">{text}</p>;
+  };
   return (
     <>
       {show(part.text)}
@@ -100,8 +104,7 @@ function Pictures({ part, picture, file, sides }: PictureProps) {
 }
 
 function Sheet({ part, table, file }: { part: ResultPart; table: ResultTable; file: string }) {
-  const [said] = useState("");
-  const { heads, labels, numeric, rows, csv } = table;
+  const { heads, labels, numeric, rows } = table;
   const earlier = new Map(table.was?.map(([row, column, text]) => [`${row} ${column}`, text]));
   const look = (column: number) => (numeric[column] ? { class: "number" } : { dir: "auto" as const });
   const cell = (text: string, row: number, column: number) => {
@@ -114,7 +117,6 @@ function Sheet({ part, table, file }: { part: ResultPart; table: ResultTable; fi
       </Tag>
     );
   };
-  const save = () => download(new Blob([csv ?? ""], { type: "text/csv" }), `${file}.csv`);
   return (
     <>
       <div class="part-table" tabIndex={0} role="group" aria-label={`${part.name || "Table"}, ${part.text}`}>
@@ -133,10 +135,34 @@ function Sheet({ part, table, file }: { part: ResultPart; table: ResultTable; fi
           </tbody>
         </table>
       </div>
+      <TableFoot part={part} file={file} />
+    </>
+  );
+}
+
+/** The size of a table, and the button that saves all of it. A page without a server has only small files. */
+function TableFoot({ part: { text, table, address }, file }: { part: ResultPart; file: string }) {
+  const bench = useContext(Channel);
+  const [isBusy, setBusy] = useState(false);
+  const [refusal, setRefusal] = useState("");
+  const saveText = (csv: string) => download(new Blob([csv], { type: "text/csv" }), `${file}.csv`);
+  const save = async () => {
+    if (table?.csv) return saveText(table.csv);
+    if (!bench || !address || isBusy) return;
+    setBusy(true);
+    const answer = await bench.acts({ t: "table_file", address }).finally(() => setBusy(false));
+    setRefusal(typeof answer === "string" ? answer : "");
+    if (typeof answer !== "string") saveText(answer.csv);
+  };
+  return (
+    <>
       <p class="part-foot">
-        <span>{part.text}</span> {csv && <Link act={save}>Save as CSV</Link>}
+        <span>{text}</span>
+        {(table?.csv ?? (bench && address)) && (
+          <Link act={() => void save()}>{isBusy ? "Writing the file …" : "Save as CSV"}</Link>
+        )}
       </p>
-      <Said text={said} />
+      <Said text={refusal} />
     </>
   );
 }

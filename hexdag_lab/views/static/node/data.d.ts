@@ -1,6 +1,6 @@
 // What views/model/node_panel.py sends. NaN, infinities and very large integers come as text.
 
-import type { AnswerData } from "../messages.d.ts";
+import type { NodeFinding } from "../messages.d.ts";
 import type { STATE_WORDS } from "../workbench/parts.js";
 
 export type NodeState = keyof typeof STATE_WORDS;
@@ -61,8 +61,8 @@ export interface NodeData {
   /** The nodes that could not run without it. */
   needed_by: string[];
   task: { agent: string; title: string; text: string } | null;
-  /** A panel that an earlier release has saved has none. */
-  answer?: AnswerData | null;
+  /** Of a task. A panel that an earlier release has saved has none. */
+  finding?: NodeFinding | null;
   map: MapProgress | null;
   notes: { key: string; by: string; text: string; status: string; tone: "ok" | "warn" | "dim" }[];
   takes_notes: boolean;

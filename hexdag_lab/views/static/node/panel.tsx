@@ -1,11 +1,12 @@
 // The panel of a selected node, its result first.
 
 import { Conversation } from "../conversation/conversation.tsx";
+import { Finding } from "../finding/finding.tsx";
 import { type ItemParts, Items } from "../items/items.tsx";
 import type { Acts, Go } from "../pages/actions.d.ts";
-import { Words } from "../review/answer.tsx";
 import { Link } from "../review/controls.tsx";
 import { Pairs } from "../table/table.tsx";
+import { PythonCode } from "../text/code.tsx";
 import { duration, now } from "../workbench/format.js";
 import { Empty, Failure, Lines, STATE_WORDS, StateChip, Tabs, useClock } from "../workbench/parts.js";
 import { Actions } from "./actions.tsx";
@@ -24,10 +25,11 @@ const TABS = { Result, Calls: CallsOfNode, Log, Code, Inputs, Story };
 
 export function NodePanel({ node, more, parts, tab, go, acts }: Props) {
   useClock(node.began !== null);
-  const hidden = [!parts.calls?.node && "Calls", node.task && !node.answer?.code && "Code"];
+  const hidden = [!parts.calls?.node && "Calls", node.task && !node.finding?.code && "Code"];
   const shown = Object.keys(TABS).filter((name) => !hidden.includes(name));
   const names = shown.map((name) => [name, name === "Log" ? `Log ${node.log.length || ""}` : name]);
   const open = shown.includes(tab) ? tab : "Result";
+  const isInFinding = node.finding && !["done", "proposed"].includes(node.finding.state);
   const Tab = TABS[open as keyof typeof TABS];
   return (
     <section class="node" aria-label={`Node ${node.node}`}>
@@ -35,9 +37,9 @@ export function NodePanel({ node, more, parts, tab, go, acts }: Props) {
         <h3>{node.task?.title || node.node}</h3> <StateChip state={node.state} /> <span class="dim">{about(node)}</span>
         {node.map && <Progress of={node.map} />}
       </header>
-      {node.why && node.state !== "FAILED" && <p class="dim">{node.why}</p>}
-      {node.stale && <p class="warn">Stale: {node.stale}</p>}
-      {node.set_by && <p class="warn">Set by {node.set_by}, not by the function</p>}
+      {node.why && node.state !== "FAILED" && !isInFinding && <p class="dim">{node.why}</p>}
+      {node.stale && !node.finding && <p class="warn">Stale: {node.stale}</p>}
+      {node.set_by && !node.finding && <p class="warn">Set by {node.set_by}, not by the function</p>}
       <Notes key={`notes of ${node.node}`} node={node} acts={acts} />
       <Tabs names={names} open={open} pick={(name: string) => go({ tab: name })} label="Node" />
       <div class="body">
@@ -57,7 +59,13 @@ function about({ node, task, began, seconds, worker, attempt, version, map }: No
   return [taker, each, where, attempt > 1 && `attempt ${attempt}`, code].filter(Boolean).join(" · ");
 }
 
-function Result({ node: { node, state, result, peers, failure, map, task, answer }, more, parts, go, acts }: TabProps) {
+function Result({
+  node: { node, state, result, peers, failure, map, task, finding },
+  more,
+  parts,
+  go,
+  acts,
+}: TabProps) {
   const isEmpty = result.kind === "none" && !result.text && Object.keys(result.metrics ?? {}).length === 0;
   const preview = (
     <Preview shown={result} peers={peers}>
@@ -78,13 +86,21 @@ function Result({ node: { node, state, result, peers, failure, map, task, answer
       </>
     );
   }
+  const sendNote = acts && ((text: string) => acts({ act: "send_note", node, text }));
+  const hasMetrics = peers !== null || Object.keys(result.curves ?? {}).length > 0;
   return (
     <>
       {task && <blockquote class="task-text">{task.text}</blockquote>}
       {failure && <Failure {...failure} />}
-      {answer && <Words of={answer} />}
-      {preview}
-      {isEmpty && !failure && (
+      {finding && (
+        <Finding
+          key={node}
+          of={failure && state === "FAILED" ? { ...finding, error: "It has no result." } : finding}
+          sendNote={sendNote}
+        />
+      )}
+      {(!finding || hasMetrics) && preview}
+      {isEmpty && !failure && !finding && (
         <Empty>{state === "SUCCEEDED" ? "Nothing of this result is shown." : "There is no result yet."}</Empty>
       )}
       {more.has_steps && !map && <Conversation run="" node={node} item={null} />}
@@ -111,7 +127,7 @@ function Log({ node }: TabProps) {
 }
 
 function Code({ node, more }: TabProps) {
-  if (node.answer?.code) return <Text text={node.answer.code} />;
+  if (node.finding?.code) return <PythonCode code={node.finding.code} />;
   return (
     <>
       <p class="dim">

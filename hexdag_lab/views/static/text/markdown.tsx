@@ -37,10 +37,22 @@ parser.renderer.rules.image = (tokens, index) => {
   return `${openingOfLink(image?.attrGet("src"))}[${escapeHtml(label)}]</a>`;
 };
 
+// Each block finds its own direction, so that Arabic and English can share a text.
+parser.core.ruler.push("direction", ({ tokens }) => {
+  for (const token of tokens) {
+    if (token.level === 0 && token.nesting === 1) token.attrSet("dir", "auto");
+  }
+});
+
 parser.renderer.rules.table_open = () => '<table tabindex="0">'; // it may scroll
 
 export function Markdown({ text }: { text: string }) {
   const html = useMemo(() => (text.length > MAX_PARSED ? null : parser.render(text)), [text]);
-  if (html === null) return <div class="markdown unparsed">{text}</div>;
+  if (html === null)
+    return (
+      <div class="markdown unparsed" dir="auto">
+        {text}
+      </div>
+    );
   return <div class="markdown" dangerouslySetInnerHTML={{ __html: html }} />;
 }

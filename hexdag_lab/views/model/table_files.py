@@ -1,0 +1,73 @@
+"""The whole of a table in a finding, as a CSV file."""
+
+from __future__ import annotations
+
+from hexdag_lab.core.base.errors import NotAllowed, NotFinished
+from hexdag_lab.core.dag.tasks import is_task
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.run import NodeRecord, Tried
+from hexdag_lab.core.runs.value import DATA_CODECS
+from hexdag_lab.runtime.publish import run_view
+from hexdag_lab.runtime.publish.run_view import RunView
+
+from .finding import is_hidden, tried_answer
+from .finding_data import TableAddress, TableFile
+from .result_parts import is_preview_of, pieces_of
+from .result_tables import Grid, csv_of
+
+MAX_READ = 200_000_000  #: bytes of a result
+MAX_FILE = 50_000_000  #: characters that are sent to a page
+
+
+def table_file(view: RunView, address: TableAddress) -> TableFile:
+    """Return the file, without secrets.
+
+    Raises:
+        HexdagError: If a page may not have it, or the result is no longer the one that the reader sees.
+    """
+    state, node = view.state, address["node"]
+    proposal = state.proposals.get(address["proposal"])
+    rec: NodeRecord | Tried | None = state.nodes.get(node)
+    call = f"run.result({node!r})"
+    if address["proposal"]:
+        rec = tried_answer(state, proposal) if proposal is not None and proposal.node == node else None
+        call = f"run.proposal({address['proposal']!r}).proposed_answer.result"
+    if node not in state.dag or rec is None or rec.result is None or rec.fence != address["fence"]:
+        raise NotFinished("This result has been replaced since. Save the new one.")
+
+    def refusal(why: str) -> NotAllowed:
+        return NotAllowed(f"This page cannot save the whole table, because {why}", rule="table", fix=f"{call} has it")
+
+    read = run_view.reader_of(view)
+    preview = run_view.preview(read, node, rec)
+    if is_hidden(state, node) or preview.kind == "none":
+        raise refusal("of preview=False")
+    if rec.result.size > MAX_READ:
+        raise refusal("it is too large")
+    if rec.result.codec not in DATA_CODECS and _may_have_agents_code(state, node):
+        raise refusal("loading it could run an agent's code")
+    try:
+        value = read(node, rec.fence, rec.result)
+    except (ImportError, OSError) as error:
+        raise refusal(f"it cannot be read here ({error})") from error
+    named = [piece for name, piece in pieces_of(value) if isinstance(piece, Grid) and name == address["name"]]
+    if not is_preview_of(preview, value) or len(named) <= address["number"]:
+        raise refusal("it knows only a preview of it")
+    if text := csv_of(named[address["number"]], MAX_FILE):
+        return {"csv": text}
+    raise refusal("it is too large")
+
+
+def _may_have_agents_code(state: RunState, node: str) -> bool:
+    """Whether a pickle may come from code that an agent has written."""
+    lineage = {node, *state.dag.above(node)}
+    answers = [state.dag.nodes[name].answer for name in lineage]
+    if any(answer is not None and answer.sandbox is None for answer in answers):
+        return True
+    for version in state.versions[1:]:
+        proposal, seat = state.proposals.get(version.proposal or ""), state.seats.get(version.by)
+        if proposal is None or proposal.is_answer or (seat is not None and seat.human):
+            continue
+        if any(name in lineage and not is_task(spec) for name, spec in proposal.changeset.new_specs.items()):
+            return True
+    return False

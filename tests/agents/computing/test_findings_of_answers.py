@@ -1,0 +1,167 @@
+"""A finding says what the answer is, how it was computed, who has checked it, and whether it fits the data."""
+
+import json
+import threading
+
+import pytest
+
+import hexdag_lab as hx
+from hexdag_lab.core.machine.explain.answers import NOT_COMPUTED, NOT_REVIEWED
+from hexdag_lab.views.model.finding import finding_line, finding_of, proposed_finding
+from hexdag_lab.views.model.table_files import table_file
+from hexdag_lab.views.render.finding import finding_html, finding_text
+
+from .kit import APPROVE, COMPUTES, add_analyst, add_reviewer, python, sales_of
+
+pytestmark = [*COMPUTES, pytest.mark.slow]
+SUMS = "def answer(sales):\n    return sales.groupby('region')['units'].sum()\n"
+WORDS = "**South** leads."
+NO = {"reason": "Take the sum.", "decision": "reject"}
+
+
+def load(south=4000, column="units"):
+    return sales_of(321, south, 1).rename(columns={"units": column})
+
+
+def start(lab, **options):
+    task = hx.task("analyst", "Who leads?", name="answer").after("sales")
+    return lab.start(hx.Dag.of(hx.NodeSpec("sales", load, **options), task))
+
+
+def finding(run):
+    run.wait(120)
+    return finding_of(run.view, "answer")
+
+
+def test_an_approved_answer_names_its_reviewers_and_what_was_sent_back(lab, serve):
+    add_analyst(lab, serve, python(SUMS.replace("sum", "max")), "South.", python(SUMS), WORDS)
+    add_reviewer(lab, serve, NO, APPROVE)
+    run = start(lab)
+
+    found = finding(run)
+    [proposed] = proposed_finding(run.view, found["proposal"])["result"]
+
+    assert (found["state"], found["text"], found["words"], found["code"]) == ("done", "South leads.", WORDS, SUMS)
+    assert found["result"][0]["table"]["rows"] == [["north", "321"], ["south", "4,001"]]
+    assert "".join(found["byline"]) == "By analyst · approved by reviewer · v2"
+    assert (found["tries"], found["sent_back"], found["is_checked"]) == (2, 1, True)
+    assert [(review["verdict"], review["reason"]) for review in found["reviews"]] == [
+        ("sent answer 1 back", NO["reason"]),
+        ("approved answer 2", APPROVE["reason"]),
+    ]
+    assert proposed["table"]["was"] == [(1, 1, "4,000")]
+    assert all(part in finding_text(found) for part in (WORDS, "4,001", "approved by reviewer", SUMS.strip()))
+
+
+def test_after_new_data_the_words_are_marked_and_the_offered_note_renews_them(lab, serve):
+    add_analyst(lab, serve, python(SUMS), WORDS, "North leads.")
+    add_reviewer(lab, serve, APPROVE, APPROVE)
+    run = start(lab)
+    run.wait(120)
+    run.set_params("sales", {"south": 7})
+
+    found = finding(run)
+    stale = found["stale_words"]
+
+    assert (stale["headline"], stale["change"]) == ("Written for earlier data.", "1 of 2 values has changed.")
+    assert stale["earlier"][0]["table"]["rows"][1] == ["south", "4,001"]
+    assert found["mark"] == "words for earlier data"
+    assert "".join(found["byline"]) == (
+        "Ran again on new data, without a model · approved code of v2 · nobody has reviewed this result"
+    )
+    run.steer("answer", stale["note"])
+    renewed = finding(run)
+    assert (renewed["words"], renewed["stale_words"]) == ("North leads.", None)
+
+
+def test_edited_code_is_not_called_approved(lab, serve):
+    add_analyst(lab, serve, python(SUMS), WORDS)
+    add_reviewer(lab, serve)
+    run = start(lab)
+    run.wait(120)
+    run.edit(code={"answer": SUMS.replace("sum", "max")})
+
+    found = finding(run)
+
+    assert (found["stale_words"]["headline"], found["is_checked"]) == ("Written for earlier code.", False)
+    assert "approved" not in "".join(found["byline"])
+
+
+def test_code_that_fails_on_new_data_offers_a_note_that_repairs_it(lab, serve):
+    add_analyst(lab, serve, python(SUMS), WORDS, python(SUMS.replace("units", "pieces")), WORDS)
+    run = start(lab)
+    run.wait(120)
+    run.set_params("sales", {"column": "pieces"})
+    with pytest.raises(hx.HexdagError):
+        run.wait(120)
+
+    found = finding_of(run.view, "answer")
+
+    assert (found["state"], found["words"], found["result"]) == ("failed", "", [])
+    assert "units" in found["error"]
+    assert "lab.attach" not in found["text"]
+    run.steer("answer", found["repair"])
+    assert finding(run)["result"][0]["table"]["heads"] == ["region", "pieces"]
+
+
+@pytest.mark.parametrize(
+    ("answers", "mark", "remark"),
+    [((python(SUMS), WORDS), "not reviewed", NOT_REVIEWED), (("Many.", "Many."), "not computed", NOT_COMPUTED)],
+)
+def test_an_answer_without_a_review_or_without_code_says_so(lab, serve, answers, mark, remark):
+    add_analyst(lab, serve, *answers)
+
+    found = finding(start(lab))
+
+    assert (found["mark"], found["remarks"], found["is_checked"]) == (mark, [remark], False)
+
+
+def test_a_task_at_work_has_its_latest_step_and_the_next_waits_for_it(lab, serve):
+    is_reading, may_answer = threading.Event(), threading.Event()
+
+    def reply(_):
+        is_reading.set()
+        may_answer.wait(120)
+        return WORDS
+
+    add_analyst(lab, serve, python(SUMS), reply)
+    first = hx.task("analyst", "Who leads?", name="answer").after("sales")
+    run = lab.start(hx.Dag.of(hx.NodeSpec("sales", load), first, hx.NodeSpec("end", lambda answer: 1)))
+    assert is_reading.wait(120)
+    run.feed.wait(lambda _: "reading the output" in finding_line(run.view, "answer")["text"], 120)
+    working, waiting = finding_line(run.view, "answer"), finding_line(run.view, "end")
+    may_answer.set()
+    run.wait(120)
+
+    assert (working["state"], working["text"]) == ("working", "is reading the output of try 1")
+    assert (waiting["state"], waiting["text"]) == ("waiting", "waits for answer")
+
+
+def test_a_proposed_table_is_saved_whole(lab, serve):
+    add_analyst(lab, serve, python("def answer(sales):\n    return sales.sample(900, replace=True)\n"), WORDS)
+    add_reviewer(lab, serve, {"reason": "", "decision": "reject"})
+    run = start(lab)
+    run.wait_for_inbox(120)
+    run.feed.wait(lambda state: bool(state.nodes["answer"].waits_for), 120)
+
+    found = finding_of(run.view, "answer")
+
+    assert (found["state"], found["words"], found["is_checked"]) == ("proposed", WORDS, False)
+    assert len(table_file(run.view, found["result"][0]["address"])["csv"].splitlines()) == 901
+
+
+def test_nothing_of_an_answer_below_a_hidden_node_is_shown_but_its_code(lab, serve):
+    add_analyst(lab, serve, python(SUMS), WORDS)
+    add_reviewer(lab, serve)
+    run = start(lab, preview=False)
+    [proposal] = run.wait_for_inbox(120)
+    findings = [proposed_finding(run.view, proposal.id)]
+    lab.vote(proposal.id, lab.owner, "approve", reason="South has 4001")
+    findings.append(finding(run))
+    run.set_params("sales", {"south": 7})
+    findings.append(finding(run))
+
+    for found in findings:
+        text = json.dumps([found, finding_html(found), finding_text(found)])
+        assert "groupby" in text
+        assert not any(part in text for part in ("South", "4001", "4,001", "north"))
