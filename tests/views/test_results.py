@@ -241,7 +241,7 @@ def test_no_file_is_made_of_a_result_that_has_been_replaced(lab):
 def test_a_pickle_by_the_code_of_an_agent_is_not_loaded_for_a_file(lab):
     lab.add_agent(hx.Agent("coder"))
     run = finished(lab, records)
-    proposal = run.propose(hx.NodeSpec("other", frame), by="coder", reason="A frame")
+    proposal = run.propose(hx.Changeset.on(run.dag).add(hx.NodeSpec("other", frame)), by="coder", reason="A frame")
     lab.vote(proposal.id, lab.owner, "approve")
     run.wait(60)
     [part] = finding_of(run.view, "other")["result"]

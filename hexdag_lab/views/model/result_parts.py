@@ -8,12 +8,10 @@ from __future__ import annotations
 import json
 from base64 import b64encode
 from collections.abc import Iterator
-from contextlib import suppress
 from functools import lru_cache
 from itertools import islice
 from typing import Any
 
-from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.base.safe_text import safe
 from hexdag_lab.core.runs.run import NodeRecord, Tried
 from hexdag_lab.core.runs.value import DATA_CODECS
@@ -50,14 +48,15 @@ def result_parts(view: RunView, node: str, rec: NodeRecord | Tried) -> list[Resu
     preview = run_view.preview(run_view.reader_of(view), node, rec)
     if preview.kind == "none":
         return parts_of_preview(preview)
-    with suppress(HexdagError, OSError, ImportError):  # the store may be away, or this process may lack Polars
-        parts = parts_of_preview(preview)
-        if rec.result.codec in DATA_CODECS and rec.result.size <= MAX_READ:
+    parts = parts_of_preview(preview)
+    if rec.result.codec in DATA_CODECS and rec.result.size <= MAX_READ:
+        try:
             value = run_view.reader_of(view)(node, rec.fence, rec.result)
-            if is_preview_of(preview, value):
-                parts = parts_of_value(value)
-        known[:] = parts
-    return list(parts)
+            parts = parts_of_value(value) if is_preview_of(preview, value) else parts
+        except Exception:  # the store is away, this process lacks Polars, or a library fails on an odd table
+            return parts
+    known[:] = parts
+    return parts
 
 
 @lru_cache(maxsize=64)

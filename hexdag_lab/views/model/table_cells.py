@@ -24,9 +24,7 @@ YEARS = range(1800, 2200)
 MINUS = "\N{MINUS SIGN}"
 
 #: the names of numbers that nobody adds up
-_LABEL = re.compile(
-    r"(^|_)(id|year|yr|zip|postcode|code|key|no|nr|number|phone|sku|ean|isbn|index)$|^id_"
-)
+_LABEL = re.compile(r"(^|_)(id|year|yr|zip|postcode|code|key|no|nr|number|phone|sku|ean|isbn|index)$|^id_")
 _MISSING_TYPES = ("NoneType", "NAType", "NaTType")
 
 

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from hexdag_lab.core.base.errors import NotAllowed, NotFinished
+from hexdag_lab.core.base.errors import HexdagError, NotAllowed, NotFinished
 from hexdag_lab.core.dag.tasks import is_task
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.run import NodeRecord, Tried
 from hexdag_lab.core.runs.value import DATA_CODECS
+from hexdag_lab.pickling.pickler import only_data
 from hexdag_lab.runtime.publish import run_view
 from hexdag_lab.runtime.publish.run_view import RunView
 
@@ -47,8 +48,9 @@ def table_file(view: RunView, address: TableAddress) -> TableFile:
     if rec.result.codec not in DATA_CODECS and _may_have_agents_code(state, node):
         raise refusal("loading it could run an agent's code")
     try:
-        value = read(node, rec.fence, rec.result)
-    except (ImportError, OSError) as error:
+        with only_data():
+            value = read(node, rec.fence, rec.result)
+    except (HexdagError, ImportError, OSError) as error:
         raise refusal(f"it cannot be read here ({error})") from error
     named = [piece for name, piece in pieces_of(value) if isinstance(piece, Grid) and name == address["name"]]
     if not is_preview_of(preview, value) or len(named) <= address["number"]:

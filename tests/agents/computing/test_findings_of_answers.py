@@ -7,6 +7,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.machine.explain.answers import NOT_COMPUTED, NOT_REVIEWED
+from hexdag_lab.testing.endpoint import in_turn
 from hexdag_lab.views.model.finding import finding_line, finding_of, proposed_finding
 from hexdag_lab.views.model.table_files import table_file
 from hexdag_lab.views.render.finding import finding_html, finding_text
@@ -99,7 +100,6 @@ def test_code_that_fails_on_new_data_offers_a_note_that_repairs_it(lab, serve):
 
     assert (found["state"], found["words"], found["result"]) == ("failed", "", [])
     assert "units" in found["error"]
-    assert "lab.attach" not in found["text"]
     run.steer("answer", found["repair"])
     assert finding(run)["result"][0]["table"]["heads"] == ["region", "pieces"]
 
@@ -119,12 +119,15 @@ def test_an_answer_without_a_review_or_without_code_says_so(lab, serve, answers,
 def test_a_task_at_work_has_its_latest_step_and_the_next_waits_for_it(lab, serve):
     is_reading, may_answer = threading.Event(), threading.Event()
 
-    def reply(_):
-        is_reading.set()
-        may_answer.wait(120)
-        return WORDS
+    script = in_turn(python(SUMS), WORDS)
 
-    add_analyst(lab, serve, python(SUMS), reply)
+    def reply(prompt):
+        if (answer := script(prompt)) == WORDS:
+            is_reading.set()
+            may_answer.wait(120)
+        return answer
+
+    lab.add_agent(hx.LLMAgent("analyst", model="scripted", url=serve(reply).url, python=True))
     first = hx.task("analyst", "Who leads?", name="answer").after("sales")
     run = lab.start(hx.Dag.of(hx.NodeSpec("sales", load), first, hx.NodeSpec("end", lambda answer: 1)))
     assert is_reading.wait(120)

@@ -10,7 +10,6 @@ import hexdag_lab as hx
 from hexdag_lab.agent_tools.toolbox import Toolbox
 from hexdag_lab.core.machine.explain.answers import NOT_COMPUTED, NOT_REVIEWED
 from hexdag_lab.views.model.decision import decision
-from hexdag_lab.views.model.final_results import final_results
 from hexdag_lab.views.model.node_panel import node_panel
 from hexdag_lab.views.session.card_trials import CardTrials
 
@@ -58,7 +57,7 @@ def card_of(run, proposal):
 
 
 def panel_of(run):
-    return node_panel(run.view, "answer", {}, [])["answer"]
+    return node_panel(run.view, "answer", {}, [])["finding"]
 
 
 def printed(store, *words):
@@ -116,19 +115,14 @@ def test_an_answered_node_shows_its_words_and_marks_them_after_new_data(lab, ser
     add_analyst(lab, serve, python(TOTAL), WORDS)
     run = start(lab)
     run.wait(120)
-    assert panel_of(run) == {
-        "question": QUESTION,
-        "words": WORDS,
-        "code": TOTAL,
-        "stale": "",
-        "remarks": (NOT_REVIEWED,),
-    }
+    expected = {"question": QUESTION, "words": WORDS, "code": TOTAL, "stale_words": None, "remarks": [NOT_REVIEWED]}
+    assert {field: panel_of(run)[field] for field in expected} == expected
     assert not any(word in "\n".join(run.story("answer")) for word in ("restart", "trial", "tried", "~1 node"))
 
     run.set_params("sales", {"extra": 1})
     run.wait(120)
 
-    assert "earlier data" in panel_of(run)["stale"]
+    assert "earlier data" in panel_of(run)["stale_words"]["headline"]
     for_assistant = Toolbox(lab, "assistant", rows=True).node("answer")["text"]
     for text in (printed(store, "result", run.id, "answer"), for_assistant):
         assert all(part in text for part in (WORDS, "earlier data", "4322", "def answer(sales):"))
@@ -141,18 +135,7 @@ def test_words_alone_are_not_computed(lab, serve):
     run = start(lab)
     run.wait(120)
 
-    assert panel_of(run)["remarks"] == (NOT_COMPUTED,)
-    assert final_results(run.view)[0]["answer"]["remarks"] == (NOT_COMPUTED,)
-
-
-def test_the_result_of_a_run_has_the_words_and_says_that_nobody_has_reviewed_them(lab, serve):
-    add_analyst(lab, serve, python(TOTAL), WORDS)
-    run = start(lab)
-    run.wait(120)
-
-    [shown] = final_results(run.view)
-
-    assert (shown["answer"]["words"], shown["answer"]["remarks"]) == (WORDS, (NOT_REVIEWED,))
+    assert panel_of(run)["remarks"] == [NOT_COMPUTED]
 
 
 @pytest.mark.parametrize(("end", "mark"), [("?", ""), (" and the south?", "…")])

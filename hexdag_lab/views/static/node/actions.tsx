@@ -113,7 +113,7 @@ export function Actions({ node: data, acts }: { node: NodeData; acts: Acts }) {
       {hasParams && opener("params", "Change parameters…")}
       {(isDone || hasStopped) && opener("value", "Set result…")}
       {opener("remove", "Remove…")}
-      {hasStopped && !data.task && !data.answer && (
+      {hasStopped && !data.task && !data.finding && (
         <p class="dim">
           To change its code, change the function {data.function} in the notebook and call reload({data.function}) on
           this run.
