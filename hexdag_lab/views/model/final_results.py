@@ -4,12 +4,10 @@ from __future__ import annotations
 
 from typing import Any
 
-from hexdag_lab.core.machine.explain.answers import answer_of_node
 from hexdag_lab.core.machine.explain.outdated import outdated
 from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.runtime.publish.run_view import RunView
 
-from .answers import answer_data
 from .node_panel import shown_as_data
 
 MAX_RESULTS = 3  #: with more, as after a sweep, the pane Results compares them better
@@ -39,7 +37,5 @@ def final_results(view: RunView) -> list[dict[str, Any]]:
         if preview.kind != "none":
             is_map = dag.nodes[name].each is not None
             stale = outdated(view.state).get(name, "")
-            row = {"node": name, "result": shown_as_data(preview), "is_map": is_map, "stale": stale}
-            answer = answer_of_node(view.state, name)
-            found.append(row if answer is None else {**row, "answer": answer_data(answer)})
+            found.append({"node": name, "result": shown_as_data(preview), "is_map": is_map, "stale": stale})
     return found

@@ -14,7 +14,7 @@ from .call_data import CallPages, CallsUnderWay, CallTextData
 from .conversation_data import ComparedCaseData, ConversationAsked, ConversationData, LanesData, TurnData
 from .discussion_data import DiscussionData
 from .file_data import FileHistoryData, FilePageData, FileWavesData, RestoredData
-from .finding_data import NodeFinding
+from .finding_data import NodeFinding, TableAddress, TableFile
 from .findings_data import FindingsPage, FindingsQuery, FindingsRow, FindingsSearch, ListedDecisions
 from .health_data import HealthPage
 from .item_data import ItemQuery, ItemsCsv, ItemTablePage, OpenedItem, TrialData
@@ -139,6 +139,14 @@ class DecidedCallsRequest(TypedDict):
     n: int  # the answer is a `DoneMessage` with this number
     run: str
     first: int
+
+
+class TableFileRequest(TypedDict):
+    """Ask for the whole of a table in a finding."""
+
+    t: Literal["table_file"]
+    n: int  # the answer is a `DoneMessage` with this number
+    address: TableAddress
 
 
 class ByeMessage(TypedDict):
@@ -526,6 +534,7 @@ ToServer = (
     | ReportRequest
     | ConversationRequest
     | DecidedCallsRequest
+    | TableFileRequest
     | ByeMessage
     | DoMessage
 )
@@ -677,7 +686,7 @@ class DoneMessage(TypedDict):
     text: str
     ok: NotRequired[bool]
     edits: NotRequired[list[CellEdit]]
-    answer: NotRequired[DiffData | RestoredData | DecidedCallsData | TakenCode]
+    answer: NotRequired[DiffData | RestoredData | DecidedCallsData | TakenCode | TableFile]
 
 
 class ThereMessage(TypedDict):

@@ -168,7 +168,7 @@ class RunScreen:
             "discussion": self._thread.data(state),
             "decisions": decisions, "final_results": [] if head["has_tasks"] else final_results(view),
             **self.findings.parts(view),
-            "node": node_panel(view, self.node, found, moment.lines_of(self.node)) if self.node else None,
+            "node": self._panel(moment, view, found) if self.node else None,
             "more": self._more(moment, view), "group": group_panel(view, self.group, found) if self.group else None,
             "pane": self._pane(moment, view, found), **self._calls(moment, view),
             **({} if self.health and state.queue is not None else self.item_parts(view)), **self.health_parts(view),
@@ -185,9 +185,12 @@ class RunScreen:
         moment, view = self._moment(), self.run.view
         if self.node not in moment.state.nodes:
             return {"node": None}
-        panel = node_panel(view, self.node, self._metrics(view, moment.state), moment.lines_of(self.node))
+        panel = self._panel(moment, view, self._metrics(view, moment.state))
         more = self._more(moment, view)
         return {"node": panel, "more": more, **self._calls(moment, view), **self.item_parts(view)}
+
+    def _panel(self, moment: Moment, view: RunView, found: dict[str, dict[str, float]]) -> dict[str, Any]:
+        return node_panel(view.seen_by(self._viewer), self.node, found, moment.lines_of(self.node))
 
     def item_parts(self, view: RunView) -> ShownParts:
         """The table of the selected node's items, or of a queue's cases."""

@@ -28,10 +28,12 @@ from hexdag_lab.views.model.messages import (
     GraphRequest,
     HistoryRequest,
     ShownParts,
+    TableFileRequest,
     ToPage,
     ToServer,
 )
 from hexdag_lab.views.model.shown_diff import without_known
+from hexdag_lab.views.model.table_files import table_file
 
 from .conversations import Conversations
 from .item_pages import checked_query
@@ -166,6 +168,8 @@ class Workbench:
                 self.updates.do(partial(self._respond, message.copy()))
             case "report" if self._scope is None:  # in a thread of its own, because a long run takes seconds
                 threading.Thread(target=self._report, args=(message["n"],), name="hexdag-report", daemon=True).start()
+            case "table_file":  # in a thread of its own, because a large table takes seconds
+                threading.Thread(target=self._table_file, args=(message,), name="hexdag-table", daemon=True).start()
             case "bye":
                 self.updates.do(self._rest)
             case "do":  # in a thread of its own, because it may wait for a store or a leader
@@ -317,6 +321,17 @@ class Workbench:
         with suppress(PageClosed):
             self._send(done(message.get("n", 0), text))
             self.updates.do(self._refresh)
+
+    def _table_file(self, request: TableFileRequest) -> None:
+        address, answer = request["address"], done(request["n"], "")
+        try:
+            if self._scope is not None and not address["proposal"]:  # such a widget shows only cards
+                raise HexdagError(OUT_OF_SCOPE)
+            answer["answer"] = table_file(self._run_named(address["run"]).view.seen_by(self.user.viewer), address)
+        except HexdagError as error:
+            answer["text"] = str(error)
+        with suppress(PageClosed):
+            self._send(answer)
 
     def _report(self, number: int) -> None:
         answer = report_or_error(None if self._run is None else self._run.run, self.user.viewer)

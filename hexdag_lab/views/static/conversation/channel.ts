@@ -9,6 +9,8 @@ import type {
   DecidedCallsData,
   DecidedCallsRequest,
   ShownParts,
+  TableFile,
+  TableFileRequest,
 } from "../messages.d.ts";
 import type { Acts, CardActs } from "../pages/actions.d.ts";
 
@@ -17,7 +19,10 @@ export type ConversationBench = {
   say(request: ConversationRequest): void;
   /** Called without a message when the server is back, and must be asked again. */
   conversations: Set<(message?: ConversationMessage) => void>;
-  acts: Acts & CardActs & ((request: Omit<DecidedCallsRequest, "n">) => Promise<DecidedCallsData | string>);
+  acts: Acts &
+    CardActs &
+    ((request: Omit<DecidedCallsRequest, "n">) => Promise<DecidedCallsData | string>) &
+    ((request: Omit<TableFileRequest, "n">) => Promise<TableFile | string>);
 };
 
 /** A saved report has none. */
