@@ -22,6 +22,7 @@ def test_a_task_shows_its_title_its_agent_and_its_words_and_opens_as_a_conversat
         lab.start(hx.Dag.of(hx.task("researcher", TEXT, "Order a pump")), goal="A warm house").wait(60)
         with closing(Serving(lab, {"t": "dana"})) as serving:
             page = pages.open(f"{serving.address}?token=t&page=Run")
+            page.get_by_role("tab", name="Graph").click()
             page.locator("[data-node=order_a_pump]").click()
             panel = page.get_by_role("region", name="Node order_a_pump")
             expect(panel.get_by_role("heading", name="Order a pump")).to_be_visible()

@@ -1,8 +1,10 @@
 """The types of the tab Findings. A page gets only the rows that it lists, and only the results that are open."""
 
+from typing import NotRequired
+
 from typing_extensions import TypedDict
 
-from .finding_data import FindingLine
+from .finding_data import FindingPhase
 
 
 class FindingsQuery(TypedDict, total=False):
@@ -28,11 +30,16 @@ class PersonDecision(TypedDict):
     reason: str
 
 
-class FindingsRow(FindingLine):
-    """The line of a task, or of a group."""
+class FindingsRow(TypedDict):
+    """The `FindingLine` of a task, or the like for a group."""
 
-    began: float | None  # of the attempt at work, in unix seconds
-    awaits_decision: bool
+    title: str
+    agent: str
+    state: FindingPhase
+    text: str
+    mark: NotRequired[str]
+    began: NotRequired[float]  # of the attempt at work, in unix seconds
+    awaits_decision: NotRequired[bool]
 
 
 class ListedTasks(TypedDict):

@@ -17,7 +17,7 @@ from .finding import finding_line
 from .findings import TaskGroup, final_nodes, group_title, hidden_nodes, node_title, shared_start
 from .findings_data import FindingsRow
 
-MAX_NAMED = 6  #: tasks in the line of their group
+MAX_NAMED = 4  #: tasks in the line of their group
 MAX_AWAITED = 2  #: nodes in the line of one that waits for them
 #: A group shows the task that comes first here.
 _URGENCY = (NodeState.FAILED, NodeState.RUNNING, NodeState.SUSPENDED, NodeState.BLOCKED, NodeState.READY)
@@ -50,9 +50,14 @@ class TaskRows:
 
 def task_row(view: RunView, name: str) -> FindingsRow:
     record = view.state.nodes[name]
-    awaits_decision = _awaits_decision(view.state, name)
-    began = record.began if record.state is NodeState.RUNNING and not awaits_decision else None
-    row: FindingsRow = {**finding_line(view, name), "began": began, "awaits_decision": awaits_decision}
+    line = finding_line(view, name)
+    row = FindingsRow(title=line["title"], agent=line["agent"], state=line["state"], text=line["text"])
+    if line["mark"]:
+        row["mark"] = line["mark"]
+    if _awaits_decision(view.state, name):
+        row["awaits_decision"] = True
+    elif record.state is NodeState.RUNNING:
+        row["began"] = record.began
     if record.state is NodeState.WAITING and record.unmet:
         row["text"] = f"Begins after {_unfinished_above(view.state, name)}"
     return row
@@ -70,17 +75,9 @@ def group_row(view: RunView, rows: TaskRows, nodes: Sequence[str]) -> FindingsRo
     state = view.state
     title, names = rows.labels[nodes[0]]
     unfinished = [name for name in nodes if state.nodes[name].state is not NodeState.SUCCEEDED]
-    stale = len(outdated(state).keys() & nodes)
-    row: FindingsRow = {
-        "node": "",
-        "title": title,
-        "agent": state.dag.nodes[nodes[0]].agent or "",
-        "state": "done",
-        "text": names,
-        "mark": f"{stale:,} stale" if stale else "",
-        "began": None,
-        "awaits_decision": False,
-    }
+    row = FindingsRow(title=title, agent=state.dag.nodes[nodes[0]].agent or "", state="done", text=names)
+    if stale := len(outdated(state).keys() & nodes):
+        row["mark"] = f"{stale:,} stale"
     if not unfinished:
         return row
     lead = task_row(view, min(unfinished, key=lambda name: _urgency(state, name)))
@@ -88,10 +85,12 @@ def group_row(view: RunView, rows: TaskRows, nodes: Sequence[str]) -> FindingsRo
     failed = sum(state.nodes[name].state is NodeState.FAILED for name in unfinished)
     counts = {"done": len(nodes) - len(unfinished), "failed": failed, "waiting for a decision": held}
     pieces = [f"{count:,} {word}" for word, count in counts.items() if count]
-    if not lead["awaits_decision"]:
+    if "awaits_decision" in lead:
+        row["awaits_decision"] = True
+    else:
         pieces.append(f"{lead['title']}: {lead['text']}")
     row["text"] = "Each waits for a decision" if held == len(nodes) else " · ".join(pieces)
-    row["state"], row["awaits_decision"] = lead["state"], lead["awaits_decision"]
+    row["state"] = lead["state"]
     return row
 
 

@@ -21,7 +21,7 @@ from hexdag_lab.support.environment_secrets import environment_secrets
 
 PIECE = 50_000  #: characters that are searched at once
 BEFORE, AFTER = 50, 110  #: characters around a match
-_MARKDOWN = re.compile(r"^#{1,6} |^[-*] |^[-:| ]{5,}$|^\| | \|$|\*\*|`", re.MULTILINE)
+_MARKDOWN = re.compile(r"^#{1,6} |^[-*>] |^[-:| ]{5,}$|^\| |\*\*|`", re.MULTILINE)
 _CONTAINERS = (dict, list, tuple, set, frozenset)
 
 Snippet = tuple[str, str, str]
@@ -34,7 +34,8 @@ def fold(text: str) -> str:
 
 def as_line(text: str) -> str:
     """Return a text as it reads: in one line, and without the signs of Markdown."""
-    return " ".join(_MARKDOWN.sub("", text).replace(" | ", " · ").split())
+    text = _MARKDOWN.sub("", text).replace(" | ", " · ").replace(" |\n", ";\n").removesuffix(" |")
+    return " ".join(text.split())
 
 
 def search_value(value: Any, wanted: str) -> Iterator[Snippet | None]:
@@ -42,10 +43,16 @@ def search_value(value: Any, wanted: str) -> Iterator[Snippet | None]:
     for name, cells in _fields(value):
         texts = [str(cell) for cell in cells]
         is_short = sum(map(len, texts)) <= 10 * PIECE
-        if not is_short or wanted in fold(as_line("\n".join(texts))):  # far quicker than a look at each
+        if not is_short or _may_contain("\n".join(texts), wanted):  # far quicker than a look at each
             for text in texts:
                 yield from _search_text(name, text, wanted)
         yield None
+
+
+def _may_contain(text: str, wanted: str) -> bool:
+    """Rule out most texts by one word, which spares them the slow masking."""
+    word = max(re.findall(r"\w+", wanted), key=len, default="")
+    return word in fold(text.replace("**", "").replace("`", "")) and wanted in fold(as_line(text))
 
 
 def _fields(value: Any) -> Iterator[tuple[str, list[Any]]]:
@@ -88,7 +95,7 @@ def _search_text(name: str, text: str, wanted: str) -> Iterator[Snippet | None]:
     """Each piece has margins, so that a secret at its edge is recognised. Half of each is dropped after masking."""
     for position in range(0, len(text), PIECE):
         start, end = max(0, position - 2 * MAX_SECRET), position + PIECE + 2 * MAX_SECRET
-        if wanted not in fold(as_line(text[start:end])):
+        if not _may_contain(text[start:end], wanted):
             yield None
             continue
         piece = masked_field(name, text[start:end], environment_secrets())
@@ -107,6 +114,7 @@ def _snippet(name: str, line: str, wanted: str) -> Snippet | None:
     lengths = range(len(line) + 1)
     start = bisect_right(lengths, position, key=folded_length) - 1
     end = bisect_left(lengths, position + len(wanted), key=folded_length)
+    end = bisect_right(lengths, folded_length(end), key=folded_length) - 1  # with the accents of its last letter
     before, after = line[:start], line[end:]
     if len(before) > BEFORE:
         before = "… " + before[-BEFORE:].split(" ", 1)[-1]

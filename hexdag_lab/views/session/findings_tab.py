@@ -18,7 +18,8 @@ from hexdag_lab.views.model.messages import ShownParts
 
 from .findings_search import ResultSearch
 
-PAGE = 16  #: rows, or hits
+PAGE = 10  #: rows or hits at first, which is about a screenful
+LATER_PAGE = 40
 MAX_NOES = 3  #: that are in sight while the decisions are folded
 MAX_SEARCH = 200  #: characters
 
@@ -57,7 +58,7 @@ class FindingsTab:
             return {"findings": None}
         view = view.seen_by(self._viewer)
         rows = self._rows_of(state.dag, findings.all_groups(state))
-        most = PAGE * query.get("pages", 1)
+        most = PAGE + LATER_PAGE * (query.get("pages", 1) - 1)
         opened = [name for name in dict.fromkeys([*rows.final, *query.get("open", ())]) if name in state.nodes]
         unfolded = dict.fromkeys(opened, PAGE) | query.get("unfolded", {})
         # What is open stays, although new tasks may have pushed it off the page.

@@ -14,7 +14,7 @@ import { duration, now } from "../workbench/format.js";
 import { Empty, useClock } from "../workbench/parts.js";
 import { useSteadyRows } from "./steady_rows.ts";
 
-const PAGE = 16; // tasks of a group, or decisions
+const PAGE = 10; // tasks of a group, or decisions
 const SEARCH_AFTER = 200; // milliseconds after the last key
 const NOTHING_OPEN = { pages: 1, open: [], unfolded: {}, decisions: 0, search: "" };
 
@@ -69,6 +69,7 @@ export function SearchField({ parts: { findings_search: search }, reader }: Prop
 export function Findings({ hasField, ...props }: Props & { hasField: boolean }) {
   const box = useSteadyRows();
   const { parts, reader } = props;
+  useEffect(() => box.current?.scrollTo({ top: 0 }), [parts.findings_search?.text]);
   return (
     <div class="side findings-tab" role="region" aria-label="Findings" tabIndex={0} ref={box}>
       <div>
@@ -114,7 +115,7 @@ function hitsOf(props: Props): ComponentChildren {
     <p key=" count" class="findings-note" role="status">
       “<bdi>{search.text}</bdi>” is in {search.found || "none"} of {counted(search.results, "result")}
       {isDone ? "" : " so far …"}
-      {isDone && search.partly > 0 && `. Of ${counted(search.partly, "result")}, only the preview could be searched.`}
+      {isDone && search.partly > 0 && `. ${counted(search.partly, "result")} could be searched only as far as shown.`}
     </p>,
     ...search.hits.map(({ node, title, agent, snippet: [before, match, after] }) => (
       <Row
@@ -188,7 +189,7 @@ const signOf = (line: FindingsRow) =>
   );
 
 function Line({ line, isPast }: { line: FindingsRow; isPast: boolean | undefined }) {
-  const began = isPast ? null : line.began;
+  const began = isPast ? null : (line.began ?? null);
   useClock(began !== null);
   return (
     <>
@@ -280,7 +281,7 @@ function Decisions({ parts, reader: { query, change } }: Props) {
   const { total, noes, listed } = decisions;
   const isOpen = query.decisions > 0;
   const left = total - listed.length;
-  const rest = noes ? `The other ${left === 1 ? "one was a yes" : `${left} were yeses`}.` : "Nobody has said no.";
+  const rest = noes ? `The other ${left === 1 ? "one was" : `${left} were`} approved.` : "Nobody has said no.";
   const showMore = () => change({ decisions: listed.length + 3 * PAGE });
   return (
     <Row
