@@ -1,6 +1,7 @@
 """The tab Findings in a browser: when it opens, what stays in place, its search, and its widget."""
 
 from contextlib import closing
+from pathlib import Path
 
 import pytest
 from playwright.sync_api import expect
@@ -9,6 +10,8 @@ import hexdag_lab as hx
 from tests.runtime.kit import open_gate
 from tests.views.teams import catalogue, team
 
+from .accessibility import axe as axe
+from .accessibility import faults, settled
 from .conftest import PHONE, Serving
 
 pytestmark = pytest.mark.timeout(180)
@@ -109,3 +112,34 @@ def test_a_chip_of_the_header_finds_its_node_in_a_graph_that_was_not_loaded(lab,
     expect(page.locator(".findings-row.is-failed")).to_contain_text("ValueError: no ink")
     page.get_by_role("button", name="1 failed").click()
     expect(page.get_by_role("region", name="Node report")).to_be_visible()
+
+
+APP = """
+import panel as pn
+import hexdag_lab as hx
+from hexdag_lab import widgets
+from tests.views.teams import catalogue, team
+
+lab = hx.Lab("inline", "memory://")
+for agent in team():
+    lab.add_agent(agent)
+pn.Column(widgets.Findings(lab.start(catalogue()), height=400)).servable()
+"""
+
+
+def test_the_widget_shows_and_searches_the_findings_in_a_panel_app(start, port, pages, tmp_path, axe):
+    (tmp_path / "app.py").write_text(APP)
+    where = ["--address=127.0.0.1", f"--port={port}", f"--allow-websocket-origin=127.0.0.1:{port}"]
+    start("panel", "serve", "app.py", *where, PYTHONPATH=str(Path(__file__).parents[2])).line("process id", 120)
+    page = pages.open("about:blank")
+    page.set_default_timeout(90_000)
+    page.goto(f"http://127.0.0.1:{port}/app")
+    page.locator(".is-answer").get_by_text("All is").wait_for()
+    page.get_by_role("button", name="Review × 3").click()
+    page.get_by_role("button", name="Review German").click()
+    expect(page.locator(".is-member .hx-result")).to_have_text("A snap hook in German")
+    page.evaluate(axe)
+    assert settled(lambda: faults(page, ".hexdag-workbench")) == []
+    page.get_by_role("searchbox").fill("dealers")
+    expect(page.locator("mark")).to_have_text("dealers")
+    assert (pages.errors, pages.foreign()) == ([], [])

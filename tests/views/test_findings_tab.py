@@ -202,7 +202,7 @@ def first_match(value: Any, text: str) -> str | None:
         ("A **snap**\nhook.", "SNAP  hook", "A [snap hook]."),
         ("Große Straße 5", "STRASSE", "Große [Straße] 5"),
         ("ΟΔΟΣ", "οδος", "[ΟΔΟΣ]"),
-        ("İzmir, ISPARTA", "ısparta", "İzmir, [ISPARTA]"),  # noqa: RUF001
+        ("İzmir, ISPARTA", "ısparta", "İzmir, [ISPARTA]"),
         ("cafe\u0301 noir", "CAFÉ", "[cafe\u0301] noir"),
         ("新しいｶﾗﾋﾞﾅです", "カラビナ", "新しい[ｶﾗﾋﾞﾅ]です"),
         ("a (b+) c", "(b+)", "a [(b+)] c"),
@@ -270,14 +270,13 @@ def test_a_hidden_result_is_neither_shown_nor_found_nor_counted(open_tab, tmp_pa
         leader.add_agent(hx.Agent("clerk", does="Works", run=lambda inputs: "Ann earns 9000"))
         tasks = [
             hx.task("clerk", "Hidden", preview=False),
-            hx.task("clerk", "Below").after("hidden"),
             hx.task("clerk", "Shortened", preview=lambda text: text[:9]),
         ]
         run = rested(leader, hx.Dag.of(*tasks))
         tab = open_tab(follower.open_run(run.id), of=follower) if is_follower else open_tab(run, of=leader)
         assert tab.search("earns") == {"shortened": "Ann [earns]"}
         assert (tab.search("900"), tab.parts["findings_search"]["results"]) == ({}, 1)
-        tab.ask_for(open=["hidden", "below", "shortened"])
+        tab.ask_for(open=["hidden", "shortened"])
         assert "earns 9000" not in json.dumps(tab.parts)
 
 
@@ -306,6 +305,16 @@ def test_the_words_and_the_table_of_an_answer_are_searched(lab, open_tab, serve)
         {"answer": "The south [sells most]."},
         {"answer": "units: [4321]"},
     )
+
+
+@computes
+def test_an_answer_below_a_hidden_node_is_not_searched(lab, open_tab, serve):
+    kit.add_analyst(lab, serve, kit.python("def answer(load):\n    return load\n"), "It is 41.")
+    run = lab.start(hx.Dag.of(hx.node(preview=False)(load), hx.task("analyst", "What?", name="answer").after("load")))
+    run.wait(60)
+    tab = open_tab(run)
+    assert (run.result("answer"), tab.search("41"), tab.parts["findings_search"]["results"]) == (41, {}, 0)
+    assert "It is 41" not in json.dumps(tab.parts)
 
 
 # -- bytes

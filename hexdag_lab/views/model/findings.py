@@ -107,12 +107,6 @@ def is_hidden(dag: Dag, name: str) -> bool:
     return name in dag and any(dag.nodes[each].hides_result for each in (name, *dag.above(name)))
 
 
-def hidden_nodes(dag: Dag) -> set[str]:
-    """Return the nodes with `preview=False`, and the agents' nodes below them, which may quote what they have read."""
-    hidden = {name for name, spec in dag.nodes.items() if spec.hides_result}
-    return hidden | {name for name in dag.below(*hidden) if dag.nodes[name].agent is not None}
-
-
 def decisions_of_people(state: RunState, viewer: str | None = None) -> list[PersonDecision]:
     """Return people's votes on what others have proposed, oldest first. Without a viewer, sealed ones are left out."""
     decisions = [decision for proposal in state.proposals.values() for decision in _votes_on(state, proposal, viewer)]

@@ -13,8 +13,8 @@ from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.runtime.publish.run_view import RunView
 
 from .boxes.grouping import MIN_STACK, MIN_TASK_STACK
-from .finding import finding_line
-from .findings import TaskGroup, final_nodes, group_title, hidden_nodes, node_title, shared_start
+from .finding import finding_line, is_hidden
+from .findings import all_groups, final_nodes, group_title, node_title, shared_start
 from .findings_data import FindingsRow
 
 MAX_NAMED = 4  #: tasks in the line of their group
@@ -26,7 +26,9 @@ _URGENCY = (NodeState.FAILED, NodeState.RUNNING, NodeState.SUSPENDED, NodeState.
 class TaskRows:
     """The order of the rows in one version. As in the graph, a few tasks with unlike titles each keep their own."""
 
-    def __init__(self, dag: Dag, groups: Sequence[TaskGroup]) -> None:
+    def __init__(self, state: RunState) -> None:
+        dag, groups = state.dag, all_groups(state)
+        self._dag, self._seats = dag, state.seats
         self.final = final_nodes(dag) if groups else []
         self.groups: list[Sequence[str]] = []
         self.labels: dict[str, tuple[str, str]] = {}  # by a group's first node: its title, and its tasks in a line
@@ -34,8 +36,12 @@ class TaskRows:
             self._add(dag, [name for name in group.nodes if name not in self.final])
         tasks = [name for nodes in self.groups for name in nodes]
         self.count = len(tasks)
-        hidden = hidden_nodes(dag)
+        hiding = [name for name, spec in dag.nodes.items() if spec.hides_result]
+        hidden = {name for name in (*hiding, *dag.below(*hiding)) if is_hidden(state, name)}
         self.searched = [name for name in (*self.final, *tasks) if name not in hidden]
+
+    def fits(self, state: RunState) -> bool:
+        return state.dag is self._dag and state.seats is self._seats
 
     def _add(self, dag: Dag, nodes: list[str]) -> None:
         titles = [node_title(dag, name) for name in nodes]

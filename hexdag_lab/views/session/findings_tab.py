@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from hexdag_lab.core.base.speedups import last_answer_to_all
 from hexdag_lab.core.machine.explain.outdated import outdated
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.run import NodeState
@@ -31,7 +30,7 @@ class FindingsTab:
         self._viewer, self._look_again = viewer, look_again
         self._query: FindingsQuery | None = None
         self._search = ResultSearch("", look_again)
-        self._rows_of = last_answer_to_all(TaskRows)
+        self._rows: TaskRows | None = None
         self._cache: dict[tuple[object, str], tuple[object, Any]] = {}
         self._votes: tuple[object, list[findings.PersonDecision]] = None, []
 
@@ -57,7 +56,9 @@ class FindingsTab:
         if query is None:
             return {"findings": None}
         view = view.seen_by(self._viewer)
-        rows = self._rows_of(state.dag, findings.all_groups(state))
+        if self._rows is None or not self._rows.fits(state):
+            self._rows = TaskRows(state)
+        rows = self._rows
         most = PAGE + LATER_PAGE * (query.get("pages", 1) - 1)
         opened = [name for name in dict.fromkeys([*rows.final, *query.get("open", ())]) if name in state.nodes]
         unfolded = dict.fromkeys(opened, PAGE) | query.get("unfolded", {})
