@@ -2,12 +2,15 @@
 
 import { html, render } from 'htm/preact';
 import { Card } from '../../../hexdag_lab/views/static/review/card.tsx';
+import findingStyle from '!../../../hexdag_lab/views/static/finding/finding.css?url';
+import answerStyle from '!../../../hexdag_lab/views/static/review/answer_card.css?url';
 import baseStyle from '!../../../hexdag_lab/views/static/review/base.css?url';
 import cardStyle from '!../../../hexdag_lab/views/static/review/card.css?url';
 import testStyle from '!../../../hexdag_lab/views/static/review/case_test.css?url';
 import diffStyle from '!../../../hexdag_lab/views/static/review/diff.css?url';
 import toolStyle from '!../../../hexdag_lab/views/static/review/tool_calls.css?url';
 import tableStyle from '!../../../hexdag_lab/views/static/table/table.css?url';
+import markdownStyle from '!../../../hexdag_lab/views/static/text/markdown.css?url';
 import wordStyle from '!../../../hexdag_lab/views/static/text/word_diff.css?url';
 import { NoticeBar, WithNotices } from '../../../hexdag_lab/views/static/review/notices.tsx';
 import { joined, keyOf } from '../../../hexdag_lab/views/static/review/tool_calls.tsx';
@@ -64,7 +67,7 @@ function labView(first, acts, style) {
 /** The cards stand in a shadow root, so that JupyterLab's styles do not get in. */
 function cards(lab, acts, style) {
   const node = el('div'), root = node.attachShadow({ mode: 'open' }), box = el('div.wb');
-  root.append(...[style, baseStyle, tableStyle, diffStyle, cardStyle, testStyle, toolStyle, wordStyle].map(href => el('link', { rel: 'stylesheet', href })), box);
+  root.append(...[style, baseStyle, tableStyle, diffStyle, cardStyle, testStyle, toolStyle, wordStyle, markdownStyle, findingStyle, answerStyle].map(href => el('link', { rel: 'stylesheet', href })), box);
   const cast = async (...ballot) => {
     try {
       const answer = await acts.vote(lab, ...ballot);

@@ -16,6 +16,7 @@ from hexdag_lab.runtime.publish.conversations.conversation import (
     in_reading_order,
     readable_result,
     tried_code,
+    unframed,
 )
 from hexdag_lab.runtime.publish.conversations.reader import ConversationReader
 from hexdag_lab.runtime.publish.run_view import Read
@@ -33,7 +34,7 @@ MAX_TEXT, MAX_WHOLE_TEXT = 8_000, 2_000_000  #: characters of one text, and of o
 MAX_NAME, MAX_NOTE = 100, 600
 MAX_IMAGES = 4_000_000  #: characters of all images
 RESULT = "r"  #: ends the id of a result that stands apart from its call
-_INLINE_IMAGE = re.compile(r"data:image/(png|jpe?g|gif|webp);base64,")
+INLINE_IMAGE = re.compile(r"data:image/(png|jpe?g|gif|webp);base64,")
 
 
 class ConversationPage:
@@ -74,6 +75,8 @@ class ConversationPage:
         def within(text: str) -> str:
             return safe(text if len(text) <= most else f"{text[:most]}…")
 
+        if turn.is_lab_prompt:
+            turn = replace(turn, text=unframed(turn.text))
         arguments = argument_texts(turn)
         texts = [turn.text, turn.thinking, turn.result or "", turn.told, turn.error, *dict(arguments).values()]
         data: TurnData = {
@@ -102,6 +105,10 @@ class ConversationPage:
             data["changes"] = [(name, within(proposed), within(ran)) for name, proposed, ran in changes]
         if (readable := readable_result(turn.result or "")) != (turn.result or ""):
             data["readable"] = within(readable)
+        if turn.is_lab_prompt:
+            data["passes_on"] = [
+                (one.kind, clean(one.by, MAX_NAME), one.verb, safe(one.text)) for one in turn.passes_on
+            ]
         if turn.injected:
             data["injected"] = field_data(turn.injected)
         for image in turn.images:
@@ -114,7 +121,7 @@ class ConversationPage:
         return data
 
     def _add_image(self, data: TurnData, address: str) -> None:
-        if not _INLINE_IMAGE.match(address):
+        if not INLINE_IMAGE.match(address):
             data["notes"].append(f"not loaded: {clean(address, MAX_NAME)}")
         elif len(address) > self._room_for_images:
             data["notes"].append("an image is left out, because of its size")

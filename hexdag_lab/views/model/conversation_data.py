@@ -14,7 +14,7 @@ class ConversationAsked(TypedDict):
     Attributes:
         run: Empty for the run of the screen.
         item: A position, or a key as text.
-        call: The id of a proposed tool call, in place of the run, the node and the item.
+        call: The id of a proposed tool call or answer, in place of the run, the node and the item.
         version: An earlier one, for an item that has not run since.
         trial: The id of a rewind, to be shown beside the run's conversation.
         test: A proposal, in whose test `item` is a case. `pair` chooses one of its runs on each side.
@@ -91,6 +91,7 @@ class TurnData(TypedDict):
     waited: float
     cost: float | None
     changes: NotRequired[list[tuple[str, str, str]]]
+    passes_on: NotRequired[list[tuple[str, str, str, str]]]  # only of the lab's own prompt: kind, by, verb and text
     tried: NotRequired[ShownStep]  # code that it has run, in place of the arguments and the result
     readable: NotRequired[str]  # a result whose JSON would hide the line breaks of its texts
     injected: NotRequired[list[FieldData]]

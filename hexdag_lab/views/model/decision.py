@@ -35,7 +35,7 @@ from hexdag_lab.core.studies.terms import StudyTerms
 from hexdag_lab.core.votes.agent import Role
 
 from . import card_model, tally, tool_calls, wording
-from .answers import answer_data
+from .answer_card import answer_facts
 from .change_summary import is_drawn_whole, summary, with_values
 from .due_votes import awaited, is_due
 from .evidence import evidence_data, fix_data, terms_data
@@ -129,7 +129,7 @@ def decision(
         "test": outline.test,
     }
     if outline.answer is not None:  # nothing is lost or run again, and the proposal's effect would say so
-        data["answer"] = answer_data(outline.answer)
+        data["answer"] = answer_facts(state, proposal, viewer)
         data["action"] = wording.clean(shown["effect"], 300)
         data["facts"], data["lost"], data["runs"] = [], None, []
         data["editable"] = data["routine"] = False

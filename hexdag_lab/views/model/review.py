@@ -12,6 +12,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
 
 from . import wording
+from .answer_card import next_answer
 from .boxes.pictures import proposal_picture
 from .decision import MAX_REMARK_LENGTH, decision, expired
 from .evidence import steps_data
@@ -78,6 +79,8 @@ def no_review(why: str) -> ReviewData:
 
 def _next(state: RunState, proposal: Proposal, viewer: str) -> str:
     """Return the proposal that has taken this one's place, or the viewer's own edit that suspends it."""
+    if proposal.is_answer:
+        return next_answer(state, proposal)
     if not proposal.terminal:
         edits = (id_ for id_ in reversed(proposal.edited_by) if id_ in state.open)
         return next((id_ for id_ in edits if state.proposals[id_].by == viewer), "")

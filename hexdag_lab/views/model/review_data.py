@@ -2,7 +2,7 @@
 
 # No `from __future__ import annotations`: TypedDict does not see `NotRequired` in a string.
 from collections.abc import Sequence
-from typing import Any, Literal, NotRequired
+from typing import Literal, NotRequired
 
 from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
 
@@ -10,6 +10,7 @@ from hexdag_lab.core.machine.explain.alert import Alert
 from hexdag_lab.core.machine.explain.case_report import CaseReport
 
 from .boxes.data import GraphPicture
+from .finding_data import NodeFinding
 from .item_data import ChangedActions, ChangedItems
 from .tool_data import ToolCallsData
 
@@ -328,14 +329,25 @@ class VoteData(TypedDict):
     note: str
 
 
-class AnswerData(TypedDict):
-    """The answer of an agent that computes. `stale` is the mark of words that no longer fit, or empty."""
+class AnswerFacts(TypedDict):
+    """What the card of an answer has beside its finding. A decided card in a list has only this."""
 
+    node: str
+    agent: str
     question: str
     words: str
-    code: str
-    stale: str
-    remarks: Sequence[str]
+    number: int
+    place: str  # "Answer 2 of at most 3"
+    since: str  # the answer before, as in "answer 1" or "v2"; empty if there is none
+    code: list[str]  # all of it, as a diff against that
+    is_sandboxed: bool
+    earlier_words: str
+    inputs: str  # as its agent has got them described
+    read_it: str  # if words and result are hidden, the expression that has them
+    why_asked: str  # why the owner decides in place of the voters
+    notes: list[str]  # on the progress of its vote
+    caveat: str  # if the viewer's rejection alone would not end the task
+    outcome: str  # "↩ Sent back by reviewer"; empty unless a vote has ended it
 
 
 class TriedData(TypedDict):
@@ -461,8 +473,8 @@ class CardData(Card):
     test: NotRequired[CaseReport | None]
     offers: NotRequired[list[OfferData]]
     trial: NotRequired[TriedData | None]
-    answer: NotRequired[AnswerData]
-    answer_result: NotRequired[dict[str, Any]]  # a preview, as the panel of a node has it
+    answer: NotRequired[AnswerFacts]
+    finding: NotRequired[NodeFinding]  # of that answer, while it is open and on the page Review
     fix: NotRequired[FixData | None]
     calls: NotRequired[ToolCallsData]  # if it is for calls of a tool, all that is drawn
     live: NotRequired[bool]

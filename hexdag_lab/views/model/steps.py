@@ -15,6 +15,7 @@ from hexdag_lab.runtime.publish.conversations.conversation import (
     tried_code,
 )
 from hexdag_lab.runtime.publish.conversations.reader import ConversationReader
+from hexdag_lab.runtime.publish.conversations.transcript import REPLAYED
 from hexdag_lab.runtime.publish.conversations.tries import PRESENT_CODE
 from hexdag_lab.runtime.publish.run_view import RunView
 
@@ -70,7 +71,7 @@ def _describe_run(turn: ConversationTurn) -> str:
         verb = "failed" if turn.error else "ran"
         place = "in the sandbox" if turn.output["is_sandboxed"] else "without a sandbox"
         return f"{verb} {place}, {duration(max(turn.output['seconds'], 0.1))}"
-    notes = [note for note in turn.notes if note != "replayed"]
+    notes = [note for note in turn.notes if note != REPLAYED]
     if turn.arguments is None:
         notes.append("its text is not shown")
     return clean(" · ".join(notes), MAX_NAME)

@@ -13,16 +13,18 @@ from hexdag_lab.core.machine.explain.case_report import CaseReport, report_lines
 from hexdag_lab.core.machine.explain.outline import CardOutline, case_label
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
-from hexdag_lab.runtime.publish.answer_results import proposed_result
 from hexdag_lab.runtime.publish.case_so_far import case_so_far
 from hexdag_lab.runtime.publish.run_view import Read, RunView
 from hexdag_lab.views.model import card_model, tool_calls
+from hexdag_lab.views.model.answer_card import answer_facts
 from hexdag_lab.views.model.boxes.pictures import proposal_picture
 from hexdag_lab.views.model.call_messages import message_line, read_inline
 from hexdag_lab.views.model.evidence import evidence_data
+from hexdag_lab.views.model.finding import proposed_finding
 from hexdag_lab.views.model.shown_diff import review
 from hexdag_lab.views.model.tool_data import CallGroup
 
+from .finding import finding_html
 from .pictures import HTML, SVG, listing
 from .prose import prose_html
 from .svg import change_svg
@@ -41,6 +43,8 @@ def card_pictures(state: RunState, proposal: Proposal, *, css_class: str, read: 
     The live card hides the element with `css_class`."""
     if proposal.call is not None:
         return {HTML: _call_html(state, tool_calls.shown_to(state, proposal, ""), css_class, read)}
+    if proposal.is_answer:
+        return {HTML: _answer_html(state, proposal, css_class, read)}
     card = card_model.card(state, proposal, state.at)
     svg = change_svg(proposal_picture(state, proposal), card["title"])
     outline = CardOutline(state, proposal)
@@ -53,9 +57,6 @@ def card_pictures(state: RunState, proposal: Proposal, *, css_class: str, read: 
     else:
         notes = [safe_line(outline.handover)]
     notes += [f"“{card['reason']}”"] if card["reason"] else []
-    if (answer := outline.answer) is not None:
-        result = proposed_result(state, proposal, read).text
-        notes += [answer.question, answer.words, result and f"Result: {result}", *answer.remarks]
     notes += [card["objective"]["text"]] if card["objective"] else []
     notes += card["standing"]
     notes += [safe_line(proposal.why)] if proposal.terminal and proposal.why else []
@@ -73,6 +74,22 @@ def card_pictures(state: RunState, proposal: Proposal, *, css_class: str, read: 
     ]
     html = f'<div class="{css_class}" style="{FRAME}">{"".join(parts)}</div>'
     return {HTML: html, SVG: svg} if svg else {HTML: html}
+
+
+def _answer_html(state: RunState, proposal: Proposal, css_class: str, read: Read) -> str:
+    facts = answer_facts(state, proposal, "")
+    finding = proposed_finding(RunView(state, read).seen_by(""), proposal.id)
+    standing = facts["outcome"] or (safe_line(proposal.why) if proposal.terminal else "not decided yet")
+    about = " · ".join([f"{facts['place']}, by {finding['agent']}", proposal.id, standing])
+    finding.update({"byline": [], "code": ""})  # the card says both itself, and folds no code
+    parts = [
+        f'<p dir="auto"><b>{escape(facts["question"])}</b></p><p>{escape(about)}</p>',
+        finding_html(finding),
+        facts["read_it"] and f"<p>Read its .words and .result in <code>{escape(facts['read_it'])}</code>.</p>",
+        listing(facts["code"][1:], ()),
+        "" if proposal.terminal else f"<p><i>{FOR_BUTTONS.strip()}</i></p>",
+    ]
+    return f'<div class="{css_class} tex2jax_ignore mathjax_ignore" style="{FRAME}">{"".join(parts)}</div>'
 
 
 def _alert_html(alert: Alert) -> str:

@@ -1,4 +1,4 @@
-"""`CardTrials`: adds to open cards what is slow to make: what a trial has changed, and the prices of tests."""
+"""`CardTrials`: adds to open cards what is slow to make: what a trial has changed, prices, and findings."""
 
 from __future__ import annotations
 
@@ -13,12 +13,11 @@ from hexdag_lab.core.machine.queues.case_offer import DEFAULT_CASES, CasesOffer,
 from hexdag_lab.core.machine.queues.table import queue_of
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.trials.trials import refusal_to_try
-from hexdag_lab.runtime.publish.answer_results import proposed_result
-from hexdag_lab.runtime.publish.run_view import RunView, reader_of
+from hexdag_lab.runtime.publish.run_view import RunView
 from hexdag_lab.runtime.publish.trial_actions import ended_trial, trial_action_changes, trial_change_lines
 from hexdag_lab.views.model.changed_actions import changed_actions
 from hexdag_lab.views.model.changed_items import ChangedItemLists
-from hexdag_lab.views.model.node_panel import shown_as_data
+from hexdag_lab.views.model.finding import proposed_finding
 from hexdag_lab.views.model.review_data import OfferData, TriedData
 
 MORE_CASES = 60
@@ -42,13 +41,14 @@ class CardTrials:
             self._lines = basis, list(trial_change_lines(view, id_))
         return self._lines[1]
 
-    def add_to(self, cards: Iterable[Any], view_of: Callable[[str], RunView]) -> None:
+    def add_to(self, cards: Iterable[Any], view_of: Callable[[str], RunView], *, is_review: bool = False) -> None:
         """`view_of` takes the id of a run."""
         known = self._made
         self._made = {}
         for card in cards:
-            if "answer" in card and card["state"] == "OPEN":
-                card.update(self._result_of_answer(view_of(card["run"]), card["id"], known))
+            if "answer" in card:
+                if is_review or card["decided_at"] is None:  # the pictures of all decided ones would slow a list
+                    card.update(self._finding_of(view_of(card["run"]), card["id"], known))
                 continue
             if card["state"] != "OPEN" or not (card["tried"] or card["is_of_queue"]):
                 continue
@@ -60,11 +60,11 @@ class CardTrials:
             self._made[id_] = known[id_]
             card.update(known[id_][1])
 
-    def _result_of_answer(self, view: RunView, id_: str, known: _Made) -> dict[str, Any]:
-        trial = view.state.trials.get(id_)
-        if id_ not in known or known[id_][0] != trial:
-            result = proposed_result(view.state, view.state.proposals[id_], reader_of(view))
-            known[id_] = trial, {"answer_result": shown_as_data(result)}
+    def _finding_of(self, view: RunView, id_: str, known: _Made) -> dict[str, Any]:
+        state = view.state
+        basis = state.proposals[id_], state.trials.get(id_), state.nodes.get(state.proposals[id_].answered_node)
+        if id_ not in known or known[id_][0] != basis:
+            known[id_] = basis, {"finding": proposed_finding(view.seen_by(self._viewer), id_)}
         self._made[id_] = known[id_]
         return known[id_][1]
 

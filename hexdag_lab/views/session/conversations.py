@@ -122,9 +122,11 @@ class _Followed:
         self._proposal = asked.get("call", "")
         proposal = run.feed.state.proposals.get(self._proposal)
         self._call = None if proposal is None else proposal.call
-        if self._proposal and self._call is None:
-            raise SchemaError(f"{self._proposal} is no call of a tool in {run.id}")
         self._node = asked.get("node", "") if self._call is None else self._call.node
+        if proposal is not None and proposal.is_answer:
+            self._node = proposal.answered_node
+        elif self._proposal and self._call is None:
+            raise SchemaError(f"{self._proposal} is no call of a tool in {run.id}")
         self._item = asked.get("item")
         self._test = asked.get("test", "")
         self._compared: object = None  # the test as it was last read
@@ -192,7 +194,7 @@ class _Followed:
             rewind, parting = self._rewind(view, page, trial, item, conversation)
         thread = page.thread(conversation, "run", parting.in_run if parting else 0)
         thread["writing"] = self._writing(view, self._reader, item)
-        lacks_call = self._proposal and all(step.request != self._proposal for step in self._reader.steps)
+        lacks_call = self._call is not None and all(step.request != self._proposal for step in self._reader.steps)
         if lacks_call or (rewind and not parting):
             thread["notes"].append(HAS_RUN_AGAIN)
         may_rewind = self._may_rewind and not was_stage(state, self._node)

@@ -70,7 +70,7 @@ class ReviewPages:
         if (card := found["card"]) is not None and card["version"]:
             card["receipt"] = receipt_of(run, cast(dict[str, object], card))
         self._item_previews.add_to([card] if card else [], lambda _: run.view)
-        self._trials.add_to([card] if card else [], lambda _: run.view)
+        self._trials.add_to([card] if card else [], lambda _: run.view, is_review=True)
         if proposal.evidence is not None and proposal.evidence.is_of_file and not proposal.terminal:
             is_asked = proposal.evidence.asked_columns or hidden_columns(proposal.evidence)
             answers = file_support().answers_for(connection_of(self._user.lab), state) if is_asked else {}

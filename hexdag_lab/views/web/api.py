@@ -42,6 +42,7 @@ from hexdag_lab.runtime.publish.run_view import RunView, reader_of
 from hexdag_lab.serialization.case_keys import keyed_cases
 from hexdag_lab.views.model.call_messages import load_messages
 from hexdag_lab.views.model.decision import decision, expired
+from hexdag_lab.views.model.finding import proposed_finding
 from hexdag_lab.views.model.questions import question_card
 from hexdag_lab.views.model.shown_diff import whole_diff
 from hexdag_lab.views.model.tool_calls import is_person, shown_to, step_data
@@ -516,6 +517,8 @@ def card_of(proposal: ProposalHandle, agent: str, made: CallCards) -> dict[str, 
         return made[proposal.id][1]
     shown = shown_to(state, state.proposals[proposal.id], agent)
     card = _with_whole_diff(decision(state, shown, time.time(), agent), state, shown)
+    if shown.is_answer and agent in state.seats and state.seats[agent].human:  # for the side bar; a picture is large
+        card["finding"] = proposed_finding(RunView(state, reader_of(proposal)).seen_by(agent), shown.id)
     if shown.call is not None:
         card["step"] = step_data(shown.call)
         (row,) = card["calls"]["rows"]

@@ -34,6 +34,13 @@ MOST_RIVALS, MOST_REMARKS = 5, 8  #: on a card; the full text has all remarks
 def standing(state: RunState, proposal: Proposal, viewer: str = "") -> tuple[str, ...]:
     """Notes on a proposal's progress: a repeated vote, what it waits for, how newer versions affect it, and which
     changes voters request."""
+    requests = map(_request, requests_in(state, proposal, viewer))
+    notes = [*progress_notes(state, proposal), *answer_notes(state, proposal, viewer)]
+    return (*notes, *requests, *revision_notes(state, proposal, viewer))
+
+
+def progress_notes(state: RunState, proposal: Proposal) -> list[str]:
+    """The part of `standing` that is the same for every viewer."""
     notes = []
     if state.is_suspended(proposal):
         edits = [id_ for id_ in proposal.edited_by if id_ in state.open]
@@ -57,7 +64,6 @@ def standing(state: RunState, proposal: Proposal, viewer: str = "") -> tuple[str
     if proposal.renews and proposal.id in state.proposals:
         notes.append(f"renews {proposal.renews}, which had expired")
     notes += filter(None, [describe_weightless_owner(state, proposal)])
-    notes += answer_notes(state, proposal, viewer)
     notes += outcome_notes(state, proposal)
     notes += listening_notes(state, proposal)
     notes += _unmarked(state, proposal)
@@ -65,9 +71,7 @@ def standing(state: RunState, proposal: Proposal, viewer: str = "") -> tuple[str
     if proposal.effect is not None and proposal.effect.not_undone and state.queue is None:
         notes.append(proposal.effect.warning)
     notes += _tried(state, proposal)
-    notes += map(_request, requests_in(state, proposal, viewer))
-    notes += revision_notes(state, proposal, viewer)
-    return tuple(notes)
+    return notes
 
 
 def edit_in_words(state: RunState, edit: Proposal) -> str:

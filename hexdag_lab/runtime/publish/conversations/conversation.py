@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import json
+import re
 import shutil
 import textwrap
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import repeat
-from typing import Any, Literal
+from typing import Any, Literal, NamedTuple
 
-from hexdag_lab.core.base.safe_text import safe, safe_line, visible
+from hexdag_lab.core.base import screens
+from hexdag_lab.core.base.safe_text import quoted, safe, safe_line, visible
 from hexdag_lab.core.base.wording import shortened
 from hexdag_lab.core.runs.computation import TryOutput
 from hexdag_lab.core.runs.model_calls import NO_CALLS, CallTotals
@@ -24,6 +26,21 @@ MAX_RESULT_LINES = 3
 MAX_DEPTH = 8  #: of an outline; what lies deeper stays JSON
 MIN_WIDTH, MAX_WIDTH = 20, 120  #: columns
 MARGIN = 13  #: columns for the number of a step and the role
+
+
+_FRAME = re.compile(r'<untrusted from="[^"<>]*">\n?|\n?</untrusted>')
+
+
+class PassedOn(NamedTuple):
+    """A person's note or a voter's reason, which a prompt of the lab passes on to the model."""
+
+    kind: Literal["note", "review"]
+    by: str
+    text: str
+
+    @property
+    def verb(self) -> str:
+        return "sent a note" if self.kind == "note" else "sent the answer back"
 
 
 @dataclass(kw_only=True)
@@ -57,6 +74,8 @@ class ConversationTurn:
         replayed: Whether it got a recorded result.
         try_number: For a try of an agent that computes, its number from 1 on; else 0.
         output: The parts of that try's result, once it has ended; else None.
+        is_lab_prompt: Whether the lab has written it, for an `LLMAgent`. Screens fold it.
+        passes_on: The notes and the voters' reasons in that prompt, each with its `kind`, `by` and `text`.
     """
 
     role: TurnRole
@@ -86,6 +105,8 @@ class ConversationTurn:
     replayed: bool = field(default=False, repr=False)
     try_number: int = field(default=0, repr=False)
     output: TryOutput | None = field(default=None, repr=False)
+    is_lab_prompt: bool = field(default=False, repr=False)
+    passes_on: tuple[PassedOn, ...] = field(default=(), repr=False)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -138,6 +159,14 @@ class RecordedConversation:
 
     def __repr__(self) -> str:
         return self.to_text()
+
+    def _repr_mimebundle_(self, **_: Any) -> dict[str, Any]:
+        return screens.bundle(self, self.to_text())
+
+
+def unframed(text: str) -> str:
+    """Return a text of the lab without the tags that mark others' words. Only a model needs them."""
+    return _FRAME.sub("", text)
 
 
 def in_reading_order(turns: Sequence[ConversationTurn]) -> Iterator[tuple[int, ConversationTurn]]:
@@ -235,7 +264,11 @@ def _paragraphs(turn: ConversationTurn, room: int, *, full: bool) -> Iterator[tu
 
     if turn.role in ("speaker", "system"):
         yield " · ".join([turn.name, *turn.notes]), MAX_LINES
-        yield folded(turn.text), 1
+        yield "the lab's instructions" if turn.is_lab_prompt and turn.text and not full else folded(turn.text), 1
+        return
+    if turn.is_lab_prompt and not full:
+        yield folded(f"the lab's prompt: {unframed(turn.text)}"), 1
+        yield from ((f"{text.by} {text.verb}: {text.text}", MAX_LINES) for text in turn.passes_on)
         return
     if turn.thinking:
         yield folded(f"thinks: {turn.thinking}"), 1
@@ -243,7 +276,9 @@ def _paragraphs(turn: ConversationTurn, room: int, *, full: bool) -> Iterator[tu
         yield "python:", 1
         yield "\n".join(f"  {line}" for line in code.splitlines()), MAX_LINES
     elif turn.role in ("tool", "action"):
-        listed = "…" if turn.arguments is None else ", ".join(map("=".join, argument_texts(turn)))
+        # The bars keep a line of a text from passing for another argument.
+        texts = ((name, f"\n{quoted(text)}\n" if "\n" in text else text) for name, text in argument_texts(turn))
+        listed = "…" if turn.arguments is None else ", ".join(map("=".join, texts))
         yield f"{turn.name}({listed})", MAX_LINES
     for name, proposed, _ in changed_texts(turn):
         yield f"proposed: {name}={proposed}", MAX_LINES
@@ -253,10 +288,10 @@ def _paragraphs(turn: ConversationTurn, room: int, *, full: bool) -> Iterator[tu
     if turn.hands_to:
         yield f"hands over to {turn.hands_to}", 1
     if turn.result is not None:
-        yield f"-> {turn.result}", MAX_RESULT_LINES
+        yield f"-> {readable_result(turn.result)}", MAX_LINES if code else MAX_RESULT_LINES
     if turn.error:
         yield f"✕ {turn.error}", MAX_LINES
-    if turn.told and not code:  # a try's output is what the model was told
+    if turn.told:
         yield folded(f"the model was told: {turn.told}"), 1
     if turn.notes:
         yield f"({' · '.join(turn.notes)})", MAX_LINES

@@ -31,9 +31,10 @@ from hexdag_lab.serialization.shown_fields import read_fields
 
 from .call_content import CallContent, ContentReader
 from .conversation import ConversationTurn, RecordedConversation
+from .lab_prompts import with_lab_prompts
 from .rewinds import edited_step
 from .transcript import Transcript
-from .tries import PRESENT_CODE, TRY, as_try
+from .tries import PRESENT_CODE, TRY, as_try, without_replay_marks
 
 MAX_RESULT = 2_000_000  #: bytes of a tool's result that are read
 NO_CONTENT = CallContent(ModelAnswer())
@@ -92,7 +93,7 @@ class ConversationReader:
         entries = passes.entries(key)
         self.steps = list(steps.of_pass(entries))
         self._transcribe(view)
-        turns = self._with_tries(self._transcript.turns, entries)
+        turns = with_lab_prompts(self.state, node, self._with_tries(self._transcript.turns, entries), self.values)
         if end := end_in_scope(view, passes.scope(key)):
             call, why = end
             warning = why[0].upper() + why[1:]
@@ -175,6 +176,8 @@ class ConversationReader:
         spec = self.state.dag.nodes.get(self._node)
         if spec is None or not computes(self.state, spec):
             return turns
+        if not self._trial:
+            turns = list(map(without_replay_marks, turns))
         tools = list(filter(_is_tool, entries))
         tries = (entry.id for entry in tools if entry.intent.name == TRY)
         numbers = {id_: number for number, id_ in enumerate(tries, 1)}

@@ -33,6 +33,7 @@ _STATES = {
     "unknown": "it is not known whether it was done",
 }
 FROM_PROMPT = "given in the prompt"
+REPLAYED, REPLAY_ENDS = "replayed", "Replay ends here."
 
 
 @dataclass
@@ -119,7 +120,7 @@ class Transcript:
         if not (text.strip() or content.answer.tools or step.error):
             turn.notes.append("its text is not shown" if step.why_no_text else "no text")
         if self._was_replayed and not step.replayed:
-            turn.warning = "Replay ends here."
+            turn.warning = REPLAY_ENDS
         self._was_replayed = step.replayed
         self._latest_answer = self._add(turn, PromptPart("assistant", text))
         self._prompts[self._latest_answer] = prompt.messages
@@ -223,7 +224,7 @@ class Transcript:
         turn.images = part.images
         if number in self._previews or (turn.result is None and not turn.error):
             turn.result = part.text
-        elif not _says_the_same(part.text, turn.error or turn.result or ""):
+        elif not says_the_same(part.text, turn.error or turn.result or ""):
             turn.told = part.text
 
     def _call_of(self, result: PromptPart, prompt: _Prompt) -> int | None:
@@ -311,7 +312,7 @@ def _describe(turn: ConversationTurn, index: int, step: RecordedStep) -> None:
     elif step.is_sent:
         turn.notes.append("really sent in this dry run")
     elif step.replayed:
-        turn.notes.append("replayed")
+        turn.notes.append(REPLAYED)
 
 
 def _key_of(part: PromptPart) -> Hashable:
@@ -346,7 +347,7 @@ def _arguments_in(text: str) -> dict[str, Any]:
     return value if isinstance(value, dict) else {"input": value}
 
 
-def _says_the_same(told: str, result: str) -> bool:
+def says_the_same(told: str, result: str) -> bool:
     """Code sends a value as JSON or as its `str`, and Gemini needs an object around it."""
     value, sent = parsed(result), parsed(told)
     forms = [told, sent, *sent.values()] if isinstance(sent, dict) and len(sent) == 1 else [told, sent]

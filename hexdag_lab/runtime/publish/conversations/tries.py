@@ -9,6 +9,7 @@ from typing import Any
 from hexdag_lab.core.runs.computation import TryOutput
 
 from .conversation import ConversationTurn
+from .transcript import REPLAY_ENDS, REPLAYED
 
 TRY = "python"  #: the name of a try's step
 PRESENT_CODE = "present_code"  #: that of the step which runs the code that a node has already
@@ -23,3 +24,9 @@ def as_try(turn: ConversationTurn, number: int, record: Any) -> ConversationTurn
     plots = tuple(f"data:image/png;base64,{b64encode(plot.png).decode()}" for plot in record["pictures"])
     result = "\n".join(filter(None, [output["printed"], output["value"]]))
     return replace(turn, output=output, result=result or None, told="", error=output["error"], images=plots)
+
+
+def without_replay_marks(turn: ConversationTurn) -> ConversationTurn:
+    """Each answer that is sent back replays the turns before it. For a reader, they are simply what has happened."""
+    notes = [note for note in turn.notes if note != REPLAYED]
+    return replace(turn, notes=notes, warning="" if turn.warning == REPLAY_ENDS else turn.warning)

@@ -6,6 +6,7 @@ import { Link } from "../review/controls.tsx";
 import { Channel, type ConversationBench, useConversation } from "./channel.ts";
 import { useGoToTurn, type WantedTurn } from "./go_to_turn.ts";
 import { Lanes } from "./lanes.tsx";
+import { useLatestInSight } from "./latest_in_sight.ts";
 import { Fold, onlyAsksFor, Row, Turn, type TurnHost } from "./turn.tsx";
 
 /** `decidedAbove` is the id of a call whose buttons are already on the card around the conversation. */
@@ -48,6 +49,9 @@ function Followed({
   const talk = useRef<HTMLElement>(null);
   const [wanted, setWanted] = useState<WantedTurn>();
   useGoToTurn(talk, inCase?.wanted ?? wanted, shown?.thread, () => setPages(pages * 2));
+  // Above the conversation of a node that has ended stands its result, and beside a rewind the start matters.
+  const isOver = Boolean(shown?.thread.result || shown?.thread.error);
+  useLatestInSight(talk, shown?.rewind === null && !inCase && (hasTitle || Boolean(subject.call) || !isOver));
   // The button that had the focus is gone, and may have been far down.
   useEffect(() => void (hasMoved.current && heading.current?.focus()), [shown?.rewind?.id]);
   if (!shown) return <p class="empty">{message ? `No conversation: ${message.error}` : "Loading …"}</p>;
@@ -67,7 +71,12 @@ function Followed({
     showRewind,
   };
   return (
-    <section ref={talk} class="hx-part talk" aria-label={`Conversation: ${shown.title}`}>
+    <section
+      ref={talk}
+      class={`hx-part talk${subject.call ? " on-card" : ""}`}
+      tabIndex={subject.call ? 0 : undefined}
+      aria-label={`Conversation: ${shown.title}`}
+    >
       <div class="talk-heading">
         <b ref={heading} tabIndex={-1}>
           {hasTitle ? shown.title : "Conversation"}

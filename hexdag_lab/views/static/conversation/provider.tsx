@@ -13,7 +13,7 @@ type ProviderProps = { bench: ConversationBench; viewer: string | undefined; chi
 /** Connects the conversations inside it, and lets cards open one. */
 export function WithConversations({ bench, viewer, children }: ProviderProps) {
   const [opened, open] = useState("");
-  const draw = (decidedAbove: string) => <Conversation call={opened} decidedAbove={decidedAbove} />;
+  const draw = (decidedAbove: string) => <Conversation call={decidedAbove || opened} decidedAbove={decidedAbove} />;
   return (
     <Channel.Provider value={bench}>
       <Conversations.Provider value={viewer ? { opened, open, draw } : null}>

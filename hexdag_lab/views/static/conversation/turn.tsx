@@ -76,6 +76,7 @@ export function Turn({ id, turn, host, asker }: Props & { asker: TurnData | unde
   const [rewind, setRewind] = useState<RewindKind>();
   const opener = useRef<HTMLElement>();
   if (turn.role === "speaker" || turn.role === "system") return <Speaker id={id} turn={turn} host={host} />;
+  if (turn.passes_on) return <LabPrompt id={id} turn={turn} host={host} />;
   const isMessage = turn.role === "user" || turn.role === "model";
   const isSilent = isMessage && isEmpty(turn);
   if (isSilent && !turn.rewind) return null;
@@ -99,7 +100,7 @@ export function Turn({ id, turn, host, asker }: Props & { asker: TurnData | unde
   };
   const waits = turn.vote ?? turn.question;
   return (
-    <Row label={turn.role} id={id} depth={turn.depth}>
+    <Row label={turn.tried?.number ? "try" : turn.role} id={id} depth={turn.depth}>
       <div class={isMessage || (turn.tried && !waits) ? "" : `step ${waits ? "waits" : ""}`} tabIndex={waits && -1}>
         {(turn.rewind ?? asker?.rewind) && (
           <span class="rewinding">
@@ -125,8 +126,30 @@ export function Turn({ id, turn, host, asker }: Props & { asker: TurnData | unde
   );
 }
 
+const beginningOf = (text: string) =>
+  text.length > MAX_UNFOLDED.system ? `${text.slice(0, MAX_UNFOLDED.system)}…` : text;
+
+/** The lab's own words are folded. What people and voters have said in it has rows of its own. */
+function LabPrompt({ id, turn, host }: Props) {
+  return (
+    <>
+      <Row label="lab" id={id}>
+        <Fold label={`prompt: ${beginningOf(turn.text)}`}>
+          <div class="verbatim">{turn.text}</div>
+          <Rest id={id} turn={turn} host={host} />
+        </Fold>
+      </Row>
+      {turn.passes_on?.map(([kind, by, verb, text], k) => (
+        <Row key={k} label={kind}>
+          <b>{by}</b> <span class={kind === "note" ? "warn" : "bad"}>{verb}</span>
+          <Markdown text={text} />
+        </Row>
+      ))}
+    </>
+  );
+}
+
 function Speaker({ id, turn, host }: Props) {
-  const beginning = turn.text.slice(0, MAX_UNFOLDED.system);
   return (
     <li data-role={turn.role} class={turn.depth ? "inner" : ""} style={{ "--depth": Math.min(turn.depth, MAX_INDENT) }}>
       {turn.name && (
@@ -135,7 +158,7 @@ function Speaker({ id, turn, host }: Props) {
         </span>
       )}
       {turn.text && (
-        <Fold label={`system prompt: ${beginning}${beginning === turn.text ? "" : "…"}`}>
+        <Fold label={turn.passes_on ? "system prompt" : `system prompt: ${beginningOf(turn.text)}`}>
           <Markdown text={turn.text} />
           <Rest id={id} turn={turn} host={host} />
         </Fold>

@@ -4,7 +4,7 @@ import { useEffect, useRef } from "preact/hooks";
 
 const THRESHOLDS = Array.from({ length: 101 }, (_, percent) => percent / 100);
 
-function scrollerOf(element: Element): Element | null {
+export function scrollerOf(element: Element): Element | null {
   const parent = element.parentElement;
   return parent && getComputedStyle(parent).overflowY === "visible" ? scrollerOf(parent) : parent;
 }

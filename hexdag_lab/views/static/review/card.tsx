@@ -7,7 +7,7 @@ import type { CardData } from "../messages.d.ts";
 import type { Acts } from "../pages/actions.d.ts";
 import { ago, countdown } from "../workbench/format.js";
 import { Alerts } from "./alerts.tsx";
-import { ProposedAnswer } from "./answer.tsx";
+import { AnswerCard, DecidedAnswer } from "./answer_card.tsx";
 import { useButtonsInSight } from "./buttons_in_sight.ts";
 import { Tested } from "./case_test.tsx";
 import { Barred, Link } from "./controls.tsx";
@@ -38,6 +38,10 @@ export function Card({ card, acts, compact = false, folded = false, open }: Card
   const deciding = useDeciding(card, acts);
   if (card.calls && isDecided(card)) return <DecidedCall card={card} calls={card.calls} />;
   if (card.calls) return <ToolCalls card={card} calls={card.calls} acts={acts} />;
+  if (card.answer) {
+    const AnswerForm = isDecided(card) ? DecidedAnswer : AnswerCard;
+    return <AnswerForm card={card} answer={card.answer} deciding={deciding} open={open} />;
+  }
   const Form = isDecided(card) && (folded || !card.renewable) ? Decided : compact ? Compact : Whole;
   return <Form card={card} acts={acts} deciding={deciding} open={open} />;
 }
@@ -76,7 +80,6 @@ function Whole({ card, acts, deciding, open }: FormProps) {
       {!card.live && <Action card={card} />}
       <Alerts card={card} />
       <div class="under">
-        <ProposedAnswer card={card} />
         <Tested card={card} acts={acts} />
         <OfStudy card={card} />
         <Notes texts={card.thread} tone="dim" />
@@ -126,7 +129,6 @@ function Compact({ card, acts, deciding, open }: FormProps) {
         </div>
         {!card.test && <Facts card={card} />}
         <div class="body">
-          <ProposedAnswer card={card} />
           <Tested card={card} acts={acts} />
           {card.ballots.length > 0 && (
             <div class="votes">
@@ -135,7 +137,7 @@ function Compact({ card, acts, deciding, open }: FormProps) {
               ))}
             </div>
           )}
-          {card.picture && !card.answer && <ChangeGraph picture={card.picture} />}
+          {card.picture && <ChangeGraph picture={card.picture} />}
           <VoteBar card={card} />
           {card.vote?.note && <p class="dim">{card.vote.note}</p>}
           <Notes texts={card.thread} tone="dim" />
@@ -210,7 +212,6 @@ function Decided({ card, acts, deciding, open }: FormProps) {
         {open && opened && [" · ", <Link act={open}>Review</Link>]}
       </p>
       <Alerts card={card} acts={acts} />
-      {opened && <ProposedAnswer card={card} />}
       {opened && <Tested card={card} acts={acts} />}
       <OfStudy card={card} />
       <Notes texts={card.thread} tone="dim" />

@@ -28,10 +28,10 @@ export const mayVote = (card: CardData) => mayAct(card) && (!card.is_own || card
 export const mayProposeAgain = (card: CardData) =>
   mayAct(card) && ["REJECTED", "EXPIRED", "WITHDRAWN"].includes(card.state);
 
-/** The card's line of facts is that of the whole proposal, so it gives way when steps are left out. */
+/** The card's line of facts is that of the whole proposal, so it gives way when nodes are left out. */
 export function summaryOf({ summary, added }: CardData, { left }: Deciding): string {
-  const steps = (added?.rows.length ?? 0) + (added?.more ?? 0);
-  return added && left.length ? `your edit keeps ${steps - left.length} of ${steps} steps` : summary;
+  const nodes = (added?.rows.length ?? 0) + (added?.more ?? 0);
+  return added && left.length ? `your edit keeps ${nodes - left.length} of ${nodes} nodes` : summary;
 }
 
 /** What the user has typed into a card, and the answer to the last action. It outlasts a change of the card's form. */
@@ -125,9 +125,15 @@ export function Approve({ card, deciding, primary = true }: Props & { primary?: 
   );
 }
 
-export const Reject = ({ deciding }: Pick<Props, "deciding">) => (
+export const Reject = ({ deciding, label = "Reject" }: Pick<Props, "deciding"> & { label?: string }) => (
   <button type="button" data-act="reject" disabled={deciding.busy} onClick={() => deciding.decide("reject")}>
-    Reject
+    {label}
+  </button>
+);
+
+export const AskForChanges = ({ deciding: { busy, decide } }: Pick<Props, "deciding">) => (
+  <button type="button" data-act="request_changes" disabled={busy} onClick={() => decide("request_changes")}>
+    Ask for changes
   </button>
 );
 
@@ -159,7 +165,7 @@ export const ProposeAgain = ({ card, deciding }: Props) => (
 
 /** The field for a reason, and all buttons of an open proposal. */
 export function Buttons({ card, deciding }: Props) {
-  const { busy, decide, send } = deciding;
+  const { busy, send } = deciding;
   const isTriable = card.runs.length > 0 && !card.tried && !card.is_of_queue && !card.evidence && !card.fix;
   // If the button went after a vote or a trial, Approve would slide under the pointer.
   const offersTrial = useRef(false);
@@ -178,11 +184,7 @@ export function Buttons({ card, deciding }: Props) {
       {(mayVote(card) || deciding.isEdited) && <Approve card={card} deciding={deciding} />}
       {mayVote(card) && <Reject deciding={deciding} />}
       <Withdraw card={card} deciding={deciding} />
-      {mayVote(card) && !card.fix && (
-        <button type="button" data-act="request_changes" disabled={busy} onClick={() => decide("request_changes")}>
-          Ask for changes
-        </button>
-      )}
+      {mayVote(card) && !card.fix && <AskForChanges deciding={deciding} />}
       {offersTrial.current && (
         <button
           type="button"

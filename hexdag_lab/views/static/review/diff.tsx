@@ -83,6 +83,16 @@ export function Diff({ of: { source, unseen, steps = [] }, nameSide = (side) => 
   );
 }
 
+/** The lines of one hunk, without a heading. */
+export function Lines({ of: hunk }: { of: Hunk }) {
+  useMemo(() => rowsOf(hunk.lines), [hunk]); // it finds each line's partner
+  return (
+    <div class="hx-part diff diff-file unified" dir="ltr">
+      <Chunks rows={hunk.lines.map((line) => [line])} hunk={hunk} isFirst />
+    </div>
+  );
+}
+
 const LAYOUTS: [Layout, string][] = [
   ["split", "Split"],
   ["unified", "Unified"],
@@ -104,25 +114,30 @@ function File({ section, layout, isFirst }: { section: Section; layout: Layout; 
       {hunks.map((hunk, k) => {
         const paired = rowsOf(hunk.lines); // both layouts need the partners
         const rows: Row[] = split ? paired : hunk.lines.map((line) => [line]);
-        const chunks = Array.from({ length: Math.ceil(rows.length / CHUNK) }, (_, n) => n * CHUNK);
         return [
           hunk.skipped > 0 && <div class="diff-gap">{counted(hunk.skipped, "unchanged line")}</div>,
-          chunks.map((start) => (
-            <Chunk
-              key={`${k} ${start}`}
-              rows={rows.slice(start, start + CHUNK)}
-              hunk={hunk}
-              isFirst={isFirst && k + start === 0}
-            />
-          )),
+          <Chunks key={k} rows={rows} hunk={hunk} isFirst={isFirst && k === 0} />,
         ];
       })}
     </div>
   );
 }
 
+type ChunkProps = { rows: Row[]; hunk: Hunk; isFirst: boolean };
+
+function Chunks({ rows, hunk, isFirst }: ChunkProps) {
+  const starts = Array.from({ length: Math.ceil(rows.length / CHUNK) }, (_, n) => n * CHUNK);
+  return (
+    <>
+      {starts.map((start) => (
+        <Chunk key={start} rows={rows.slice(start, start + CHUNK)} hunk={hunk} isFirst={isFirst && start === 0} />
+      ))}
+    </>
+  );
+}
+
 /** The first chunk is highlighted at once, because a served page is busy with loading Panel right after its first frame. */
-function Chunk({ rows, hunk, isFirst }: { rows: Row[]; hunk: Hunk; isFirst: boolean }) {
+function Chunk({ rows, hunk, isFirst }: ChunkProps) {
   const box = useRef<HTMLDivElement>(null);
   const seen = useSeen(box, isFirst);
   return (

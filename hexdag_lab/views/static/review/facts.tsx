@@ -35,7 +35,8 @@ const CHOICES: Record<string, [words: string, tone: string]> = {
 };
 
 /** "✓ Applied by dana". */
-export function outcomeOf({ state, decided_by: by }: CardData): string {
+export function outcomeOf({ state, decided_by: by, answer }: CardData): string {
+  if (answer?.outcome) return answer.outcome;
   return (OUTCOMES[state] ?? "Open") + (by && by !== "checks" && state !== "EXPIRED" ? ` by ${by}` : "");
 }
 
@@ -60,7 +61,7 @@ export function Lost({ card: { lost, live } }: Props) {
 
 /** What an approval costs and loses. A study's opening changes nothing of the run, and a file's run is the lab's own. */
 export const Facts = ({ card }: Props) =>
-  card.terms || card.file || card.answer ? null : (
+  card.terms || card.file ? null : (
     <div class="effects">
       {card.handover && <p>{card.handover}</p>}
       <dl class="consequences">
