@@ -20,6 +20,7 @@ from hexdag_lab.lab.queues.cell import CellsBehind
 from hexdag_lab.lab.run import run_holding, run_of_trial
 from hexdag_lab.lab.trial import TrialHandle
 from hexdag_lab.runtime.publish.call_list import CallList
+from hexdag_lab.runtime.publish.conversations.conversation import RecordedConversation
 from hexdag_lab.runtime.publish.results_shown import Comparison
 from hexdag_lab.support.judge_registry import has_judge, load_part
 
@@ -86,6 +87,10 @@ def _output(value: object) -> Any:
             return _card_pictures(value, css_class="hexdag-card")
         case CallList():
             return {HTML: calls_html(value)}
+        case RecordedConversation():
+            from .render.conversation import conversation_html
+
+            return {HTML: conversation_html(value)}
         case Comparison():
             return {HTML: comparison_html(value)}
         case TrialHandle():
@@ -158,15 +163,16 @@ def _display_inbox(inbox: InboxList) -> None:
     handles = list(inbox)  # the user may change the list
     calls = [handle for handle in handles if isinstance(handle, ProposalHandle) and handle.kind == "tool_call"]
     rest = []
-    if calls and _display_approvals(calls[0]) and (unlisted := {call.id for call in calls[MAX_LISTED_CALLS:]}):
+    cards = calls or [handle for handle in handles if isinstance(handle, ProposalHandle) and handle.proposed_answer]
+    if cards and _display_approvals(cards[0]) and (unlisted := {call.id for call in calls[MAX_LISTED_CALLS:]}):
         handles = [handle for handle in handles if handle.id not in unlisted]
         rest.append(f"… and {len(unlisted):,} more")
     proposals = [handle.followed for handle in handles if isinstance(handle, ProposalHandle)]
     display_until_decided(lambda: {PLAIN: "[" + ",\n ".join([*map(repr, handles), *rest]) + "]"}, proposals)
 
 
-def _display_approvals(call: ProposalHandle) -> bool:
-    """Display the cards of all that waits in the lab of a call. Return whether that is possible here."""
+def _display_approvals(proposal: ProposalHandle) -> bool:
+    """Display the cards of all that waits in the lab of a proposal. Return whether that is possible here."""
     from IPython.display import publish_display_data
 
     if not in_kernel():
@@ -174,7 +180,7 @@ def _display_approvals(call: ProposalHandle) -> bool:
     try:
         from .notebook.widget import InboxWidget
 
-        publish_display_data(_bundle_of(InboxWidget(lab_of(run_holding(call)))))
+        publish_display_data(_bundle_of(InboxWidget(lab_of(run_holding(proposal)))))
     except (ImportError, HexdagError):  # there are no widgets, or the lab is gone
         return False
     return True

@@ -73,7 +73,7 @@ def test_every_reader_of_an_open_answer_gets_its_question_words_code_and_result(
     for_assistant = Toolbox(lab, "reviewer", rows=True).proposal(proposal.id)["text"]
 
     assert (card["answer"]["question"], card["answer"]["words"]) == (QUESTION, WORDS)
-    assert card["answer_result"]["data"] == 4321
+    assert [part["text"].replace(",", "") for part in card["finding"]["result"]] == ["4321"]
     assert [line[1:] for line in card["source"][3:]] == CODE.splitlines()
     assert (card["vote"], card["standing"][0]) == (
         None,

@@ -6,8 +6,8 @@ import { ChangeGraph } from "../graph/graph.tsx";
 import type { Acts, Go } from "../pages/actions.d.ts";
 import { ago, countdown } from "../workbench/format.js";
 import { Alerts } from "./alerts.tsx";
-import { ProposedAnswer } from "./answer.tsx";
 import { isObjection } from "./call_list.tsx";
+import { AnswerReview } from "./answer_card.tsx";
 import { Tested } from "./case_test.tsx";
 import { Choices } from "./choices.tsx";
 import { Badge, Doubts, Figure, Link, Said } from "./controls.tsx";
@@ -38,6 +38,13 @@ export function Review({ data, acts, go, pages }: Props) {
       <main class="page">
         <ToolCalls key={data.card.id} card={data.card} calls={data.card.calls} acts={acts} />
       </main>
+    );
+  }
+  if (data.card?.answer) {
+    const next = data.next ? to({ page: "Review", proposal: data.next }) : undefined;
+    const links = { next, toDecide: to({ page: "Decide" }) };
+    return (
+      <AnswerReview key={data.card.id} card={data.card} answer={data.card.answer} data={data} acts={acts} {...links} />
     );
   }
   if (data.card) return <Proposal key={data.card.id} card={data.card} data={data} acts={acts} to={to} />;
@@ -100,7 +107,6 @@ function Proposal({ card, data, acts, to }: ProposalProps) {
             </section>
           )}
           {!card.evidence && graph}
-          <ProposedAnswer card={card} />
           <Scores card={card} />
           {data.choices && <Choices of={data.choices} proposal={card.id} acts={actAndFollow} />}
           <Advice card={card} />

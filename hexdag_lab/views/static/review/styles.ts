@@ -5,6 +5,7 @@ import GRAPH from "../graph/graph.css";
 import TABLE from "../table/table.css";
 import MARKDOWN from "../text/markdown.css";
 import WORDS from "../text/word_diff.css";
+import ANSWER from "./answer_card.css";
 import BASE from "./base.css";
 import CARD from "./card.css";
 import TEST from "./case_test.css";
@@ -15,5 +16,5 @@ import TOOLS from "./tool_calls.css";
 
 export const DIFF_STYLE = BASE + DIFF + WORDS;
 export const TABLE_STYLE = DIFF_STYLE + TABLE;
-export const CARD_STYLE = TABLE_STYLE + CARD + TEST + ROWS + TOOLS + MARKDOWN + FINDING;
+export const CARD_STYLE = TABLE_STYLE + CARD + TEST + ROWS + TOOLS + MARKDOWN + FINDING + ANSWER;
 export const REVIEW_STYLE = CARD_STYLE + REVIEW + GRAPH;
