@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from html import escape
 from typing import Any
 
 from hexdag_lab.core.base.safe_text import safe
 from hexdag_lab.core.base.wording import and_more
+
+_PRODUCT = re.compile(r"(?<=[\w)])\*{1,2}(?=[\w(])", re.ASCII)
 
 
 def html_of(kind: str, text: str, data: Any) -> str:
@@ -33,7 +36,19 @@ def _markdown(text: str) -> str:
 
     parser = MarkdownIt("js-default", {"breaks": True}).disable(["image", "reference", "entity"])
     parser.validateLink = lambda url: url.lower().startswith(("http://", "https://", "mailto:"))
+    parser.inline.ruler.before("emphasis", "product", _keep_product)
     return str(parser.render(safe(text)))
+
+
+def _keep_product(state: Any, is_silent: bool) -> bool:
+    """As emphasis, 2*3*4 would read 234. static/text/markdown.tsx has the same rule."""
+    stars = _PRODUCT.match(state.src, state.pos)
+    if stars is None:
+        return False
+    if not is_silent:
+        state.pending += stars[0]
+    state.pos = stars.end()
+    return True
 
 
 def _table(text: str, data: Mapping[str, Any]) -> str:

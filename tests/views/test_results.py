@@ -5,6 +5,7 @@ import io
 import json
 from datetime import date
 from decimal import Decimal
+from queue import SimpleQueue
 
 import numpy as np
 import pandas as pd
@@ -18,7 +19,9 @@ from hexdag_lab.views.model.result_changes import compare_results
 from hexdag_lab.views.model.result_parts import parts_of_preview, parts_of_value
 from hexdag_lab.views.model.table_cells import format_column
 from hexdag_lab.views.model.table_files import table_file
-from hexdag_lab.views.render.finding import finding_html, finding_text, result_html
+from hexdag_lab.views.render.finding import finding_html, finding_text, result_html, words_html
+from hexdag_lab.views.session.user_session import Identity
+from hexdag_lab.views.session.workbench import DECIDING, OUT_OF_SCOPE, Workbench
 
 KEY = "sk-" + "a1B2c3D4" * 6
 TIMES, MINUS = "\N{MULTIPLICATION SIGN}", "\N{MINUS SIGN}"
@@ -165,6 +168,10 @@ def test_static_html_keeps_what_a_result_says_as_text():
     assert 'href="javascript' not in html
 
 
+def test_static_html_keeps_the_stars_of_a_product():
+    assert "<strong>Total</strong> 2*3*4" in words_html("**Total** 2*3*4")
+
+
 def test_a_comparison_pairs_cells_by_their_labels():
     earlier = pd.DataFrame({"a": [1.5, 2.0], "b": [3, 4]}, index=["north", "south"])
     later = pd.DataFrame({"b": [4, 3], "a": [2.25, 1.5]}, index=["south", "north"])
@@ -228,6 +235,27 @@ def test_the_file_of_a_long_table_has_all_its_rows(lab, function, shown):
     assert (len(rows), rows[-1]) == (501, ["00499", "7499"])
 
 
+def test_the_line_of_a_report_has_no_markup(lab):
+    text = "# Glossary\n\n| English | German |\n| --- | --- |\n| rope | *Seil* |\n\n- 2*3 is `six`, **not 5**"
+    run = finished(lab, lambda: text)
+
+    assert finding_line(run.view, "table")["text"].startswith("Glossary: English · German; rope · Seil; ")
+    assert finding_line(run.view, "table")["text"].endswith("2*3 is six, not 5")
+
+
+def test_a_widget_of_cards_saves_no_table_of_a_node(lab):
+    run = finished(lab, records)
+    [part] = finding_of(run.view, "table")["result"]
+    answers = SimpleQueue()
+    bench = Workbench(lab, Identity(lab.owner, "notebook"), answers.put, scope=DECIDING)
+
+    bench.receive({"t": "table_file", "n": 1, "address": part["address"]})
+    answer = answers.get(timeout=60)
+    bench.stop()
+
+    assert answer == {"t": "done", "n": 1, "text": OUT_OF_SCOPE}
+
+
 def test_no_file_is_made_of_a_result_that_has_been_replaced(lab):
     run = finished(lab, records)
     [part] = finding_of(run.view, "table")["result"]
@@ -241,12 +269,12 @@ def test_no_file_is_made_of_a_result_that_has_been_replaced(lab):
 def test_a_pickle_by_the_code_of_an_agent_is_not_loaded_for_a_file(lab):
     lab.add_agent(hx.Agent("coder"))
     run = finished(lab, records)
-    proposal = run.propose(hx.Changeset.on(run.dag).add(hx.NodeSpec("other", frame)), by="coder", reason="A frame")
+    proposal = run.propose(hx.Changeset.on(run.dag).add_node(hx.NodeSpec("other", frame)), by="coder", reason="New")
     lab.vote(proposal.id, lab.owner, "approve")
     run.wait(60)
     [part] = finding_of(run.view, "other")["result"]
 
-    with pytest.raises(hx.HexdagError, match=r"an agent's code; run.result\('other'\) has it"):
+    with pytest.raises(hx.HexdagError, match=r"an agent's code; in Python, run.result\('other'\) has it"):
         table_file(run.view, part["address"])
 
 

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from hexdag_lab.core.base.safe_text import clean, safe, safe_line
 from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.wording import spell_cost
-from hexdag_lab.core.dag.answer import NEW_WORDS, REPAIR
+from hexdag_lab.core.dag.answer import NEW_WORDS, REPAIR, steer_call
 from hexdag_lab.core.dag.code.display.exported_answers import question_of
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.tasks import task_of
@@ -50,7 +50,20 @@ _STATES: dict[NodeState, FindingPhase] = {
     NodeState.SKIPPED: "skipped",
     NodeState.BLOCKED: "skipped",
 }
-_MARKUP = re.compile(r"^ *(?:#{1,6} |[-*>] |```\w*|\|?[ :|]*-{3}[-:| ]*$)|(?<![\w)])\*\*|\*\*(?![\w(])|`", re.MULTILINE)
+_KINDS = {"picture": ("chart", "figure", "fig", "plot", "picture"), "table": ("table", "df", "data")}
+#: turns Markdown into one line
+_PLAIN_FORMS = [
+    (re.compile(pattern, re.MULTILINE), replacement)
+    for pattern, replacement in (
+        (r"^ *(```.*|[-:| ]{3,})$", ""),
+        (r"^ *#{1,6} +(.*?)[.:]?$", r"\1:"),
+        (r"^ *\|(.*)\| *$", r"\1;"),
+        (r" +(?=;$)", ""),
+        (r" \| ", " · "),
+        (r"^ *[-*>] +|`", ""),
+        (r"(?<![\w)*])(\*{1,3})(?=\S)([^*\n]+)\1", r"\2"),
+    )
+]
 
 
 def finding_line(view: RunView, node: str) -> FindingLine:
@@ -65,7 +78,7 @@ def finding_line(view: RunView, node: str) -> FindingLine:
     elif is_hidden(state, node):
         text = HIDDEN
     else:
-        text = _MARKUP.sub("", (answer and answer.words) or _describe_result(view, node))
+        text = _without_markup((answer and answer.words) or _describe_result(view, node))
     line["text"] = clean(masked_words(text), MAX_LINE)
     if line["state"] == "done":
         line["mark"] = _mark(state, node, answer)
@@ -114,13 +127,13 @@ def proposed_finding(view: RunView, proposal: str) -> NodeFinding:
     answer = answer_words.proposed_answer(state, record)
     assert answer is not None, f"{proposal} is no answer"
     line = _empty_line(record.changeset.new_specs[answer.node], "proposed")
-    line["text"] = HIDDEN if answer.is_hidden else clean(_MARKUP.sub("", answer.words), MAX_LINE)
+    line["text"] = HIDDEN if answer.is_hidden else clean(_without_markup(answer.words), MAX_LINE)
     finding = _bare_finding(view, record.changeset.new_specs[answer.node], line)
     finding.update({"words": answer.words, "code": answer.code, "proposal": proposal, "is_hidden": answer.is_hidden})
     if (alert := answer_words.answer_alert(state, record)) is not None:
         finding["remarks"] = [alert["headline"], *alert["details"]]
     result = [] if answer.is_hidden else _tried_result(view, record)
-    earlier = answer_reviews.earlier_answer(state, record)
+    earlier = _answer_before(state, record)
     if earlier is not None and result and (earlier_result := _tried_result(view, earlier)):
         result = compare_results(result, earlier_result).parts
     finding["result"] = result or [remark(HIDDEN if answer.is_hidden else NO_RESULT)]
@@ -128,6 +141,22 @@ def proposed_finding(view: RunView, proposal: str) -> NodeFinding:
     outcome = f" · {record.state.value.lower()}" if record.terminal else " · not approved yet"
     finding["byline"] = ["Proposed by ", finding["agent"], outcome]
     return finding
+
+
+def _without_markup(markdown: str) -> str:
+    text = markdown[: 5 * MAX_LINE]
+    for pattern, replacement in _PLAIN_FORMS:
+        text = pattern.sub(replacement, text)
+    return text
+
+
+def _answer_before(state: RunState, proposal: Proposal) -> Proposal | None:
+    """Return the answer that was sent back, or else the one that the node had when it was asked again."""
+    base = state._replace(dag=state.versions[proposal.base - 1].dag)
+    earlier = answer_reviews.earlier_answer(state, proposal)
+    if earlier is None and proposal.answered_node in base.dag:
+        earlier = answer_reviews.approved_answer(base, proposal.answered_node)
+    return None if earlier is proposal else earlier
 
 
 def _empty_line(spec: NodeSpec, state: FindingPhase) -> FindingLine:
@@ -184,7 +213,10 @@ def _error(state: RunState, node: str) -> str:
         return ""
     if answer_reviews.hidden_nodes(state, node):  # its message may quote a value
         return f"{rec.failure.kind}. Because of preview=False, only run.why({node!r}) has its message."
-    return clean(masked_words(str(rec.failure)), MAX_ERROR)
+    text = str(rec.failure)
+    if standing_answer(state, node) is not None and text.endswith(steer_call(state.run, node, REPAIR)):
+        text = rec.failure.message.rpartition("; to ask")[0]  # screens offer that note themselves
+    return clean(masked_words(text), MAX_ERROR)
 
 
 def _mark(state: RunState, node: str, answer: answer_words.ShownAnswer | None) -> str:
@@ -245,14 +277,16 @@ def _result(view: RunView, node: str, rec: NodeRecord | Tried, proposal: str = "
     parts = result_parts(view, node, rec)
     numbers: Counter[str] = Counter()
     for place, part in enumerate(parts):
+        name = part["name"]
+        if name.lower() in _KINDS.get(part["kind"], ()):
+            parts[place] = {**part, "has_heading": False}
         if "table" not in part:
             continue
-        name = part["name"]
         if "csv" not in part["table"]:
             address = TableAddress(
                 run=view.id, node=node, proposal=proposal, fence=rec.fence, name=name, number=numbers[name]
             )
-            parts[place] = {**part, "address": address}
+            parts[place] = {**parts[place], "address": address}
         numbers[name] += 1
     return parts
 

@@ -42,6 +42,7 @@ class ResultPart(TypedDict):
     kind: PartKind
     name: str  # its key in a dict; empty if it is the whole result
     text: str  # of a table, its size
+    has_heading: NotRequired[Literal[False]]  # its name only says what it is, such as "chart"
     table: NotRequired[ResultTable]
     address: NotRequired[TableAddress]
     picture: NotRequired[str]  # a `data:` URL

@@ -118,6 +118,8 @@ def is_same_number(one: str, other: str) -> bool:
 
 def export_cell(cell: Any, name: str) -> Any:
     """Return a cell for `write_csv`, with all its digits and characters."""
+    if isinstance(cell, float):  # most cells of a large table, so they take a short way
+        return None if isnan(cell) else float(cell)
     if is_missing(cell):
         return None
     if is_number(cell):

@@ -17,6 +17,7 @@ from .result_parts import is_preview_of, pieces_of
 from .result_tables import Grid, csv_of
 
 MAX_READ = 200_000_000  #: bytes of a result
+MAX_CELLS = 2_000_000
 MAX_FILE = 50_000_000  #: characters that are sent to a page
 
 
@@ -37,7 +38,9 @@ def table_file(view: RunView, address: TableAddress) -> TableFile:
         raise NotFinished("This result has been replaced since. Save the new one.")
 
     def refusal(why: str) -> NotAllowed:
-        return NotAllowed(f"This page cannot save the whole table, because {why}", rule="table", fix=f"{call} has it")
+        return NotAllowed(
+            f"This page cannot save the whole table, because {why}", rule="table", fix=f"in Python, {call} has it"
+        )
 
     read = run_view.reader_of(view)
     preview = run_view.preview(read, node, rec)
@@ -55,7 +58,8 @@ def table_file(view: RunView, address: TableAddress) -> TableFile:
     named = [piece for name, piece in pieces_of(value) if isinstance(piece, Grid) and name == address["name"]]
     if not is_preview_of(preview, value) or len(named) <= address["number"]:
         raise refusal("it knows only a preview of it")
-    if text := csv_of(named[address["number"]], MAX_FILE):
+    grid = named[address["number"]]
+    if grid.length * grid.width <= MAX_CELLS and (text := csv_of(grid, MAX_FILE)):
         return {"csv": text}
     raise refusal("it is too large")
 

@@ -9,11 +9,15 @@ from collections.abc import Sequence
 from html import escape
 
 from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.dag.answer import steer_call
 from hexdag_lab.serialization.preview_html import html_of
 from hexdag_lab.views.model.finding_data import NodeFinding, ResultPart, ResultTable
 
 _DIM = 'style="opacity:0.75;font-size:12px"'
 _BANNER = 'style="border-left:3px solid #d99a00;padding:2px 10px;margin:6px 0"'
+_NO_MATH = "tex2jax_ignore mathjax_ignore"  #: or a notebook would set "$5 and $6" as a formula
+_BESIDE = 'style="display:inline-block;vertical-align:top;max-width:100%;margin-right:24px"'
+MAX_UNBROKEN = 24  #: characters of a cell that stays on one line
 _CODE = 'style="white-space:pre-wrap;overflow-wrap:anywhere"'
 
 
@@ -38,7 +42,7 @@ def finding_html(finding: NodeFinding) -> str:
     if reviews := finding["reviews"]:
         entries = [f"<p><b>{escape(r['voter'])}</b> {r['verdict']}</p>{words_html(r['reason'])}" for r in reviews]
         blocks.append(_fold(counted(len(reviews), "review"), "".join(entries)))
-    return f'<div class="hx-finding">{"".join(blocks)}</div>'
+    return f'<div class="hx-finding {_NO_MATH}">{"".join(blocks)}</div>'
 
 
 def words_html(markdown: str) -> str:
@@ -56,16 +60,22 @@ def _fold(label: str, body: str) -> str:
 def _status(finding: NodeFinding) -> str:
     if finding["state"] in ("done", "proposed"):
         return ""
-    return f"Failed: {finding['error']}" if finding["error"] else f"No result yet: {finding['text']}"
+    if finding["repair"]:
+        call = steer_call(finding["run"], finding["node"], finding["repair"])
+        return f"Failed: {finding['error']}; to ask for a repair, call {call}"
+    if finding["error"]:
+        return f"Failed: {finding['error']}"
+    return f"No result{'' if finding['state'] == 'skipped' else ' yet'}: {finding['text']}"
 
 
 def _part_html(part: ResultPart) -> str:
-    name = f'<p><b dir="auto">{escape(part["name"])}</b></p>' if part["name"] else ""
+    name = f'<p><b dir="auto">{escape(part["name"])}</b></p>' if part["name"] and part.get("has_heading", True) else ""
     text = escape(part["text"])
     if "table" in part:
-        return f"{name}{_table_html(part['table'])}<p {_DIM}>{text}</p>"
+        return f"<div {_BESIDE}>{name}{_table_html(part['table'])}<p {_DIM}>{text}</p></div>"
     if "picture" in part:
-        return f'{name}<p><img alt="{text}" style="max-width:100%" src="{escape(part["picture"])}"></p>'
+        image = f'<img alt="{escape(part["name"]) or text}" style="max-width:100%" src="{escape(part["picture"])}">'
+        return f"<div {_BESIDE}>{name}{image}</div>"
     if part["kind"] == "markdown":
         return name + words_html(part["text"])
     if part["kind"] == "text":
@@ -78,8 +88,11 @@ def _table_html(table: ResultTable) -> str:
         html = ""
         for place, (cell, is_number) in enumerate(zip(cells, table["numeric"], strict=False)):
             tag = "th" if place < heads else "td"
-            look = 'style="text-align:right"' if is_number else 'dir="auto" style="text-align:left"'
-            html += f"<{tag} {look}>{escape(cell)}</{tag}>"
+            style = f"padding:2px 8px;text-align:{'right' if is_number else 'left'}"
+            if len(cell) <= MAX_UNBROKEN:
+                style += ";white-space:nowrap"
+            direction = "" if cell.isascii() or is_number else ' dir="auto"'
+            html += f'<{tag}{direction} style="{style}">{escape(cell)}</{tag}>'
         return f"<tr>{html}</tr>"
 
     head = row_html(table["heads"], len(table["heads"])) if any(table["heads"]) else ""

@@ -73,6 +73,7 @@ def test_after_new_data_the_words_are_marked_and_the_offered_note_renews_them(la
     run.steer("answer", stale["note"])
     renewed = finding(run)
     assert (renewed["words"], renewed["stale_words"]) == ("North leads.", None)
+    assert proposed_finding(run.view, renewed["proposal"])["result"][0]["table"]["was"] == [(1, 1, "4,001")]
 
 
 def test_edited_code_is_not_called_approved(lab, serve):
@@ -99,7 +100,8 @@ def test_code_that_fails_on_new_data_offers_a_note_that_repairs_it(lab, serve):
     found = finding_of(run.view, "answer")
 
     assert (found["state"], found["words"], found["result"]) == ("failed", "", [])
-    assert "units" in found["error"]
+    assert found["error"].startswith("the code of answer has failed: KeyError")
+    assert (finding_text(found).count("steer"), found["error"].count("steer")) == (1, 0)
     run.steer("answer", found["repair"])
     assert finding(run)["result"][0]["table"]["heads"] == ["region", "pieces"]
 

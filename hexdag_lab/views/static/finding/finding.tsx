@@ -1,11 +1,11 @@
 // What one node has found: its words and its result first, then who made and checked it, with the rest in folds.
 
-import { Clock } from "lucide-preact";
+import { Clock, TriangleAlert } from "lucide-preact";
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { Sign } from "../graph/states.tsx";
 import type { FindingReview, NodeFinding } from "../messages.d.ts";
-import { Doubts, Said } from "../review/controls.tsx";
+import { Said } from "../review/controls.tsx";
 import { counted } from "../review/numbers.ts";
 import { PythonCode } from "../text/code.tsx";
 import { Markdown } from "../text/markdown.tsx";
@@ -39,7 +39,11 @@ export function Finding(props: Props) {
       <Status of={of} sendNote={sendNote} />
       <Words of={of} sendNote={sendNote} />
       <Result parts={of.result} name={of.node} />
-      <Doubts texts={of.remarks} />
+      {of.remarks.map((remark) => (
+        <p key={remark} class="finding-remark warn">
+          <TriangleAlert size={14} aria-hidden="true" /> {remark}
+        </p>
+      ))}
       <Provenance {...props} />
     </div>
   );

@@ -17,6 +17,8 @@ type Props = {
 };
 type PartProps = Omit<Props, "parts"> & { part: ResultPart };
 
+const SHORT_TEXT = 80; // characters of a text that stands beside other parts
+
 export function Result({ parts, ...rest }: Props) {
   if (!parts.length) return null;
   return (
@@ -30,10 +32,11 @@ export function Result({ parts, ...rest }: Props) {
 
 function Part(props: PartProps) {
   const { part, sides } = props;
+  const isShort = part.kind === "text" && part.text.length <= SHORT_TEXT && !part.text.includes("\n");
   const since = sides && part.change === "has changed" ? ` since ${sides[1]}` : "";
   return (
-    <div class={`result-part is-${part.kind}`}>
-      {(part.name || part.change) && (
+    <div class={`result-part is-${isShort ? "short" : part.kind}`}>
+      {((part.name && part.has_heading !== false) || part.change) && (
         <p class="part-name">
           {part.name && <b dir="auto">{part.name}</b>} {part.change && <span>{part.change + since}</span>}
         </p>
