@@ -55,8 +55,8 @@ class Team:
         options = "model='reviewer'" if name == "reviewer" else "model='scripted', python=True"
         return f"lab.add_agent(hx.LLMAgent({name!r}, url={self.server.url!r}, {options}));"
 
-    def first_cell(self, lab="", agents=("analyst",)):
-        return "\n".join(["%load_ext hexdag_lab", f"lab = hx.Lab(pool='inline', {lab})", *map(self.agent, agents)])
+    def first_cell(self, lab="", agents=("analyst",), pool="inline"):
+        return "\n".join(["%load_ext hexdag_lab", f"lab = hx.Lab(pool={pool!r}, {lab})", *map(self.agent, agents)])
 
 
 @pytest.fixture
