@@ -16,7 +16,7 @@ def question_task(name: str, text: str, agent: str, nodes: Mapping[str, str | No
     """Return the task of a question. `nodes` has the node for each name in its brackets, or None for a variable."""
     parameters = {ESCAPED_INPUTS.get(given, given): node for given, node in nodes.items()}
     inputs = {parameter: node or f"{name}.{parameter}" for parameter, node in parameters.items()}
-    return task(agent, text, name=name, inputs=inputs)
+    return task(agent, text, name=name, inputs=inputs, input_order=tuple(nodes))
 
 
 def own_inputs(spec: NodeSpec) -> dict[str, str]:

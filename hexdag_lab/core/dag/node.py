@@ -120,6 +120,7 @@ class NodeSpec:
     source: NodeSource | None = field(default=None, repr=False, kw_only=True)  # the text of the code in `blob`
     preview_set_by: Literal["node", "lab"] = field(default="node", repr=False, kw_only=True)  # see `hides_result`
     answer: CodeAnswer | None = field(default=None, repr=False, kw_only=True)  # of its agent, if that computes
+    input_order: tuple[str, ...] = field(default=(), repr=False, kw_only=True)  # as in the brackets of `%%ask`
     _data: FrozenDict[Any] | None = field(default=None, repr=False)  # `params` as data
     _digest: bytes | None = field(default=None, repr=False)
     _placed: NodeSpec | None = field(default=None, repr=False)  # the same without `deps`
@@ -832,7 +833,7 @@ def names_of(values: Any) -> tuple[str, ...]:
 _LIVE_PARTS = attrgetter("fn", *CALLBACKS, *MODELS)
 _GET_ALL = attrgetter(*NodeSpec.__slots__)
 _PUT_ALL = [getattr(NodeSpec, name).__set__ for name in NodeSpec.__slots__]
-_NO_OPTIONS = {"fn", "code", "blob", "order", "source", "inputs", "preview_set_by", "answer"}
+_NO_OPTIONS = {"fn", "code", "blob", "order", "source", "inputs", "preview_set_by", "answer", "input_order"}
 _OPTIONS = frozenset(f.name for f in fields(NodeSpec) if f.name[0] != "_") - _NO_OPTIONS
 DEFAULTS: Mapping[str, Any] = {
     f.name: f.default if f.default_factory is MISSING else f.default_factory() for f in fields(NodeSpec)

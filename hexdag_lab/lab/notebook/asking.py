@@ -6,10 +6,9 @@ import builtins
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from difflib import get_close_matches
-from functools import partial
 from pathlib import Path
 from types import FunctionType, ModuleType
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from hexdag_lab.agents.model_config import EXAMPLE
 from hexdag_lab.core.base.errors import Refused
@@ -30,7 +29,7 @@ from hexdag_lab.runtime.journal import store_schema
 from .defining_file import this_notebook
 from .live_graph import REPEAT_AT_ONCE, LiveGraph, graphs_of, only_questions_error
 from .own_run import own_run
-from .question_values import check_value, kept_value
+from .question_values import TakenValue, kept_value, take_value
 from .questions import AnsweringRun, AskedQuestion, questions_in
 
 if TYPE_CHECKING:
@@ -40,10 +39,10 @@ ADD_ANALYST = f'lab.add_agent(hx.LLMAgent("analyst", model="{EXAMPLE}", python=T
 
 
 class Draft(NamedTuple):
-    """A question that is not in a run yet, with the values of its variables."""
+    """A question that is not in a run yet, with the values of its variables, by the names of its own inputs."""
 
     spec: NodeSpec
-    values: Mapping[str, Any]
+    values: Mapping[str, TakenValue]
 
 
 def draft(
@@ -54,9 +53,7 @@ def draft(
     taker = _taker(connection, agent)
     nodes = {given: _node_named(shell, connection, given) for given in names}
     spec = question_task(name, text, taker, nodes)
-    values = {variable: shell.user_ns[variable] for variable in own_inputs(spec)}
-    for variable, value in values.items():
-        check_value(variable, value)
+    values = {key: take_value(variable, shell.user_ns[variable]) for variable, key in own_inputs(spec).items()}
     return Draft(spec, values)
 
 
@@ -65,8 +62,8 @@ def submit(question: Draft, graph: LiveGraph, run: AnsweringRun) -> None:
     spec = question.spec
     graph.update()
     _check_place(graph, spec)
-    keep = partial(kept_value, run._connection.shipping, graph.feed.state, spec.name)
-    inputs = {key: keep(variable, question.values[variable]) for variable, key in own_inputs(spec).items()}
+    shipping, state = run._connection.shipping, graph.feed.state
+    inputs = {key: kept_value(shipping, state, spec.name, taken) for key, taken in question.values.items()}
     questions_in(graph.shell).add(AskedQuestion(spec, inputs, run))
     graph.update()
 

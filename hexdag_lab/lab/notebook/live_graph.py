@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from hexdag_lab.core.base import screens
 from hexdag_lab.core.base.errors import HexdagError, Refused
 from hexdag_lab.core.base.wording import listed
-from hexdag_lab.core.dag.asked import own_inputs
+from hexdag_lab.core.dag.asked import is_question, own_inputs
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.code.display import text_diff
 from hexdag_lab.core.dag.code.identity.function_code import Code
@@ -28,7 +28,7 @@ from hexdag_lab.core.dag.code.source.text_nodes import is_text
 from hexdag_lab.core.dag.code_change import changed_names, removal, same_node
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.followers import FollowingRun, followers
-from hexdag_lab.core.dag.node import NodeSpec, part_of
+from hexdag_lab.core.dag.node import Node, NodeSpec, part_of
 from hexdag_lab.core.machine import history
 from hexdag_lab.core.machine.proposals.other_results import rerun_stale
 from hexdag_lab.core.machine.state import RunState
@@ -637,6 +637,9 @@ class LiveGraph(FollowingRun):
         lacking = {
             name: spec for name, spec in state.dag.nodes.items() if name not in self.defined and not part_of(spec)
         }
+        for name in lacking.keys() & self.shell.user_ns.keys():  # after *Take the code*, its variable has the value
+            if is_question(lacking[name]) and not isinstance(self.shell.user_ns.get(name), Node | NodeSpec):
+                del lacking[name]
         saved = _saved_text(self.notebook) if lacking.keys() - self._ever else None
         former = tuple(
             name

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import os
+import sys
 from contextlib import suppress
 from io import IOBase
 from types import ModuleType
-from typing import Any
+from typing import Any, NamedTuple
 
 from hexdag_lab.core.base.errors import HexdagError, Refused, SchemaError
 from hexdag_lab.core.dag.asked import own_inputs
@@ -23,18 +24,32 @@ from .live_inputs import value_digest
 
 READ_FIRST = "read the data into a variable, such as a table, and name that"
 
-_digests: dict[str, bytes] = {}  # of stored values, by their hash, so that a large table is read only once
+# Many questions take one large table, which is searched and read only once.
+_without_secret: set[tuple[str, bytes]] = set()  # by variable and digest
+_digests: dict[str, bytes] = {}  # of stored values, by their hash
 
 
-def check_value(variable: str, value: Any) -> None:
-    """Raise `Refused` if an agent must not get a value, or could do nothing with it."""
+class TakenValue(NamedTuple):
+    """The value of a variable. `digest` is equal for equal values, whose pickles can differ, as after a restart."""
+
+    variable: str
+    value: Any
+    digest: bytes
+
+
+def take_value(variable: str, value: Any) -> TakenValue:
+    """Return a value as a question gets it. Raises `Refused` if an agent must not get it, or could not use it."""
+    value = Picture.replace_figures(value)  # as in an answer's result, which this is after *Take the code*
     for leaf in leaves_of(value):
         if (unfit := _why_unfit(leaf)) is not None:
             verb = "is" if leaf is value else "holds"
             raise Refused(f"{variable} {verb} {unfit[0]}, which is no data", rule="question-input", fix=unfit[1])
-    if holds_secret(variable, value):
+    digest = _digest(value)
+    if (variable, digest) not in _without_secret and holds_secret(variable, value):
         fix = "leave it out, or name a copy without the secret, such as a table without that column"
         raise Refused(f"{variable} holds a key or a password, which no model may see", rule="secret", fix=fix)
+    _without_secret.add((variable, digest))
+    return TakenValue(variable, value, digest)
 
 
 def _why_unfit(value: Any) -> tuple[str, str] | None:
@@ -53,17 +68,16 @@ def _why_unfit(value: Any) -> tuple[str, str] | None:
     return None
 
 
-def kept_value(shipping: Shipping, state: RunState, name: str, variable: str, value: Any) -> ValueRef:
+def kept_value(shipping: Shipping, state: RunState, name: str, taken: TakenValue) -> ValueRef:
     """Store the value that the question `name` takes, unless a question has taken an equal one from that variable."""
-    value = Picture.replace_figures(value)  # as in an answer's result, which this is after *Take the code*
+    variable, value, digest = taken
     specs = sorted(state.dag.nodes.values(), key=lambda spec: spec.name != name)
     keys = (own_inputs(spec).get(variable, "") for spec in specs)
     earlier = dict.fromkeys(state.inputs[key] for key in keys if key in state.inputs)
+    for kept in earlier:
+        if _stored_digest(shipping, kept) == digest and shipping.renew(kept):
+            return kept
     try:
-        digest = value_digest(value)  # pickles of equal values can differ, above all after a restart
-        for kept in earlier:
-            if _digest_of(shipping, kept) == digest and shipping.renew(kept):
-                return kept
         kept = shipping.keep(value)
     except SchemaError as error:
         raise Refused(f"{variable} cannot be stored ({error})", rule="question-input", fix=READ_FIRST) from None
@@ -71,9 +85,18 @@ def kept_value(shipping: Shipping, state: RunState, name: str, variable: str, va
     return kept
 
 
-def _digest_of(shipping: Shipping, kept: ValueRef) -> bytes | None:
+def _digest(value: Any) -> bytes:
+    """Return a value's digest. That of a table of pandas does not depend on how its columns are grouped in memory."""
+    pandas = sys.modules.get("pandas")
+    if pandas is None or type(value) is not pandas.DataFrame:
+        return value_digest(value)
+    columns = [value_digest(column.array.copy()) for _, column in value.items()]
+    return value_digest((pandas.DataFrame, value.columns, value.index, value.attrs, columns))
+
+
+def _stored_digest(shipping: Shipping, kept: ValueRef) -> bytes | None:
     """Return the digest of a stored value; None if it cannot be read here."""
     if kept.sha256 not in _digests:
         with suppress(HexdagError, OSError):
-            _digests[kept.sha256] = value_digest(shipping.read(kept))
+            _digests[kept.sha256] = _digest(shipping.read(kept))
     return _digests.get(kept.sha256)

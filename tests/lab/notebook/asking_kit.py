@@ -53,7 +53,7 @@ class Team:
 
     def agent(self, name="analyst"):
         options = "model='reviewer'" if name == "reviewer" else "model='scripted', python=True"
-        return f"lab.add_agent(hx.LLMAgent({name!r}, url={self.server.url!r}, {options}));"
+        return f"_ = lab.add_agent(hx.LLMAgent({name!r}, url={self.server.url!r}, {options}))"
 
     def first_cell(self, lab="", agents=("analyst",), pool="inline"):
         return "\n".join(["%load_ext hexdag_lab", f"lab = hx.Lab(pool={pool!r}, {lab})", *map(self.agent, agents)])

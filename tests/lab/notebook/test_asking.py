@@ -98,6 +98,31 @@ def test_equal_values_are_stored_once_although_their_pickles_differ(asking):
     assert inputs["total.sales"] == inputs["again.sales"]
 
 
+def test_a_copy_of_a_table_is_the_same_data_until_it_is_changed(asking):
+    question = TOTAL.replace("sum(sales)", "int(sales.sum().sum())")
+    asking.cell("import pandas as pd\nsales = pd.DataFrame({'north': [1, 2]})\nsales['south'] = [3, 4]")
+    asking.cells(question, "total.result()")
+    before = history(asking)
+    asking.cells("sales = sales.copy()", question)
+    assert (asking.get("total.result()"), history(asking)) == (10, before)
+    asking.cells("sales.loc[1, 'south'] = 14", question)
+    assert asking.get("total.result()") == 20
+
+
+def test_the_function_has_its_parameters_in_the_order_of_the_brackets(asking):
+    asking.cells("returns = 1", "%%ask drop(sales, returns)\nCompute <sum(sales) - returns>")
+    assert asking.get("drop.result()") == 5
+    assert "def drop(sales, returns):" in asking.get(f"{RUN}.source('drop')")
+
+
+def test_the_code_of_a_run_with_questions_gives_the_same_numbers(asking):
+    asking.cells(TOTAL, "sales = [5]", TOTAL.replace("total", "later"), DOUBLE, "double.result(), later.result()")
+    module = {"__name__": "analysis"}
+    exec(asking.get(f"{RUN}.code()"), module)
+    results = asking.get("lab").start(module["dag"], inputs=module["inputs"]).wait(PATIENCE)
+    assert (results, asking.team.calls) == ({"total": 6, "later": 5, "double": 12}, 6)
+
+
 def test_a_fork_gives_a_new_value_to_each_question_that_took_the_variable(asking):
     asking.cells(TOTAL, "sales = [5]", TOTAL.replace("total", "later"), DOUBLE, "double.result(), later.result()")
     calls = asking.team.calls
@@ -227,7 +252,7 @@ def test_a_lab_that_is_opened_again_gets_the_later_questions(asking):
 def test_after_taking_the_code_a_later_question_runs_without_a_model(asking):
     asking.cells(TOTAL, DOUBLE, "double.result()")
     taken = "def total(sales):\n    return sum(sales)\n\ntotal = total(sales)"
-    asking.cells(taken, DOUBLE)
+    assert "no cell defines" not in asking.cells(taken, DOUBLE)
     assert asking.get("double.result(), double.explanation()") == (12, "It is 2 * total.")
     restart(asking, "sales = [4]", taken, DOUBLE)
     assert (asking.get("double.result()"), asking.team.calls) == (8, 4)

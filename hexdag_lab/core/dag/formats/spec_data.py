@@ -31,7 +31,8 @@ _PLAIN_DEFAULTS = tuple(DEFAULTS[name] for name in PLAIN_FIELDS)
 _FIELDS = frozenset(
     {"!", "name", "code", "params", "requires", "after", "cost", "in_model", "out_model", *CALLBACKS, *PLAIN_FIELDS}
 ) | {"inputs"}
-_OF_RECORDS = frozenset({"ordered", "source", "sources", "hidden", "answer"})  #: fields that only the journal has
+#: fields that only the journal has
+_OF_RECORDS = frozenset({"ordered", "source", "sources", "hidden", "answer", "input_order"})
 
 
 def code_to_data(code: Code) -> dict[str, Any]:
@@ -98,6 +99,8 @@ def _only_for_journal(spec: NodeSpec) -> dict[str, Any]:
     data: dict[str, Any] = {name: True for name, is_set in marks.items() if is_set}
     if spec.answer is not None:
         data["answer"] = encode(spec.answer)
+    if spec.input_order:
+        data["input_order"] = list(spec.input_order)
     return data
 
 
@@ -132,6 +135,7 @@ def spec_from_data(
             source=sources[data["source"]] if "source" in data else None,
             preview=False if data.get("hidden") else None,
             answer=decode(data["answer"]) if "answer" in data and not from_file else None,
+            input_order=tuple(_list(data, "input_order")),
             **more,
         )
     except DagError:
