@@ -705,7 +705,8 @@ def _still_counts(earlier: Proposal, change: Changeset, wanted: set[str]) -> boo
     A rejection on which nobody has voted holds only until one of its nodes is `wanted` again."""
     if not earlier.terminal:
         return earlier.changeset.results.keys() == change.results.keys()
-    if _is_rejected_unseen(earlier) and not wanted.isdisjoint(change.touches):
+    lacked_budget = any(not check.ok and check.rule == "budget" for check in earlier.checks)  # it may be raised by now
+    if (lacked_budget or _is_rejected_unseen(earlier)) and not wanted.isdisjoint(change.touches):
         return False
     edits = bool(change.nodes or change.edges or change.inputs)
     return edits and earlier.state in _TURNED_DOWN and earlier.decided_by != earlier.by and not _lost_race(earlier)

@@ -154,7 +154,8 @@ def with_own_inputs(
         node, dot, _ = key.partition(".")
         if not dot or not _was_own_input(state, node, key):
             continue
-        if node in cells:
+        readers = (spec.name for spec in state.dag.nodes.values() if key in spec.inputs.values())  # as a follow-up is
+        if node in cells and set(readers) <= {node}:
             merged.pop(key, None)  # it would also fill the parameter of a function that has taken the question's place
         else:
             merged[key] = state.inputs[key]

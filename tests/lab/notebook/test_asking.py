@@ -189,6 +189,17 @@ def test_data_that_comes_during_the_work_or_the_vote_is_what_the_result_is_for(a
     assert asking.get("total.result(), double.result()") == (10, 20)
 
 
+@pytest.mark.parametrize("model", ["analyst", "reviewer"])
+def test_a_text_that_comes_during_the_work_or_the_vote_is_what_the_result_is_for(asking, model):
+    gate = getattr(asking.team, model)
+    gate.close()
+    asking.cells(asking.team.agent("reviewer"), TOTAL)
+    assert gate.reached.wait(PATIENCE)
+    asking.cell(TOTAL.replace("sum", "max"))
+    gate.opened.set()
+    assert asking.get("total.result()") == 3
+
+
 def test_data_that_comes_while_the_code_runs_needs_no_further_cell(asking, monkeypatch):
     slow = "%%ask total(sales)\nCompute <__import__('time').sleep(sales[0]) or sum(sales)>"
     asking.cells("sales = [0]", slow, "total.result()", "sales = [2]", slow)
@@ -218,6 +229,25 @@ def test_a_note_stays_when_the_cell_runs_again(asking):
     before = history(asking)
     asking.cells(TOTAL, "total.result()")
     assert (history(asking), before[2]) == (before, 4)
+
+
+def test_a_follow_up_keeps_the_data_that_its_question_gives_up(asking):
+    asking.cells(TOTAL, "total.result()", f"{RUN}.tell('analyst', 'Compute <min(sales)>')", f"{RUN}.wait({PATIENCE})")
+    asking.cells("returns = [9]", TOTAL.replace("(sales)", "(returns)"))
+    assert sorted(asking.get(f"{RUN}.wait({PATIENCE})").values()) == [1, 9]
+
+
+def test_a_question_beyond_the_budget_is_asked_when_its_cell_runs_after_a_raise(asking):
+    asking.cells("run = lab.live(budget=hx.Budget(nodes=1))", TOTAL, "total.result()")
+    assert "run.raise_budget(nodes=1)" in asking.cell(DOUBLE)
+    asking.cells("run.raise_budget(nodes=1)", DOUBLE)
+    assert asking.get("double.result()") == 12
+
+
+def test_an_edit_of_the_code_stays_when_the_cell_runs_again(asking):
+    asking.cells(TOTAL, "total.result()", f"{RUN}.edit(code={{'total': 'def total(sales): return -sum(sales)'}})")
+    asking.cells("sales = [4]", TOTAL)
+    assert (asking.get("total.result()"), asking.team.calls) == (-4, 2)
 
 
 def test_a_removed_question_comes_back_only_when_its_cell_runs(asking):
@@ -314,6 +344,17 @@ def test_only_the_first_live_can_choose_the_policy(asking):
     with pytest.warns(UserWarning, match="ignores policy="):
         asking.cell("run = lab.live(policy='solo')")
     assert asking.get("run.state.policy") == hx.HumanApproval()
+
+
+def test_a_policy_that_comes_during_a_vote_decides_it(asking):
+    asking.team.reviewer.close()
+    asking.cells(asking.team.agent("reviewer"), TOTAL)
+    assert asking.team.reviewer.reached.wait(PATIENCE)
+    asking.cell("run = lab.live(policy=hx.HumanApproval())")
+    asking.team.reviewer.opened.set()
+    wait_until(asking, lambda state: any(proposal.ballots for proposal in state.open_proposals()))
+    asking.cell("lab.inbox()[0].vote(lab.owner, 'approve')")
+    assert asking.get("total.result()") == 6
 
 
 def test_a_goal_that_comes_after_a_question_is_planned(asking):
