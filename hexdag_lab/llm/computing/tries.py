@@ -75,7 +75,8 @@ class Tries:
     def __init__(self, ctx: RunContext, services: WorkerServices, inputs: dict[str, Any]) -> None:
         assert ctx.task.computation is not None
         self._ctx, self._services = ctx, services
-        self._name, self._variables = python_name(ctx.node), list(inputs)
+        named = [name for name in ctx.dag.nodes[ctx.node].input_order if name in inputs]
+        self._name, self._variables = python_name(ctx.node), list(dict.fromkeys([*named, *inputs]))
         self._scratch = Scratch(ctx.task, services, inputs)
         # By place, since the calls of one answer run side by side.
         self._definitions: dict[TryPlace, TriedFunction] = {}
