@@ -286,6 +286,9 @@ def test_a_cell_has_its_buttons_in_sight_and_opens_the_review_of_new_code_in_pla
     with page.expect_download() as download:
         click(cell, "Download as SVG")
     assert "root_cause" in download.value.path().read_text()
+    with page.expect_download() as download:
+        click(cell, "Save report")
+    assert "Decisions of people" in download.value.path().read_text("utf-8")
     assert pages.errors == []
 
 

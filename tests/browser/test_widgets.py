@@ -30,6 +30,9 @@ def test_an_own_app_shows_live_waves_and_takes_a_vote(start: Start, port: int, p
     approve_button(page).click()
     waves.get_by_text("v2", exact=True).wait_for()
     page.get_by_role("table", name="Parameters").wait_for()  # the diff of the new version
+    with page.expect_download() as download:
+        waves.get_by_role("button", name="Save report").click()
+    assert "Decisions of people" in download.value.path().read_text("utf-8")
     assert settled(lambda: faults(page, ".hexdag-workbench")) == []
     assert pages.foreign() == []
     assert pages.errors == []

@@ -40,7 +40,8 @@ def _own_changes(state: RunState, proposal: Proposal) -> Iterator[PersonDecision
         text = " ".join(note.text for note in change.notes[name].added)
         yield _decision(proposal.at, proposal.by, "sent a note to", node_title(state.dag, name) + outcome, text)
     if change.nodes or not change.noted:
-        yield _decision(proposal.at, proposal.by, "proposed", title_of(state, proposal) + outcome, proposal.reason)
+        verb = "proposed a change:" if outcome else "made a change:"
+        yield _decision(proposal.at, proposal.by, verb, title_of(state, proposal) + outcome, proposal.reason)
 
 
 def _answers_and_messages(state: RunState, events: Sequence[ev.AnyEvent]) -> Iterator[PersonDecision]:

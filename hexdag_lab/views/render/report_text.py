@@ -29,6 +29,7 @@ MAX_QUESTIONS = 30  #: a run with more of them is read like a team's
 MAX_IN_TITLE = 5  #: questions
 MAX_OPEN = 8  #: findings that are unfolded, and tasks of a group that is
 MAX_BYTES = 2_500_000  #: of all findings; the longest are shortened to fit
+CELL_MARKUP = 45  #: bytes around the text of a table's cell
 MAX_PLAIN_YESES = 500  #: listed approvals without a reason, the latest ones
 
 
@@ -155,16 +156,23 @@ def _summary(title: str, agent: str, warning: str, text: str) -> str:
 
 def _bodies(found: Mapping[str, NodeFinding], answers: Sequence[str]) -> dict[str, str]:
     """Return each finding as HTML. The answers are whole, and the others share `MAX_BYTES`."""
-    bodies = {name: finding_html(finding) for name, finding in found.items()}
-    sizes = sorted((len(body.encode()), name) for name, body in bodies.items() if name not in answers)
+    bodies = {name: finding_html(finding) for name, finding in found.items() if name in answers}
+    sizes = sorted((_size_of(finding["result"]), name) for name, finding in found.items() if name not in answers)
     room = MAX_BYTES
     for done, (size, name) in enumerate(sizes):
-        share = max(0, room) // (len(sizes) - done)
+        finding, share = found[name], max(0, room) // (len(sizes) - done)
         if size > share:
-            beginning = list(_beginning(found[name], share / size))
-            bodies[name] = finding_html({**found[name], "result": beginning})
+            finding = {**finding, "result": list(_beginning(finding, share / size))}
+        bodies[name] = finding_html(finding)
         room -= len(bodies[name].encode())
     return bodies
+
+
+def _size_of(parts: Sequence[ResultPart]) -> int:
+    """Estimate the bytes of a result as HTML, because rendering megabytes of Markdown takes many seconds."""
+    cells = [cell for part in parts if "table" in part for row in part["table"]["rows"] for cell in row]
+    texts = [part["text"] + part.get("picture", "") for part in parts]
+    return len("".join([*cells, *texts]).encode()) + CELL_MARKUP * len(cells)
 
 
 def _beginning(finding: NodeFinding, fraction: float) -> Iterator[ResultPart]:

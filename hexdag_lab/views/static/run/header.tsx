@@ -41,8 +41,8 @@ export function Header(props: Props) {
   const facts = !review?.isOpen && (
     <span class="facts">{factsOf(run, hasTools).map((fact, k) => [k > 0 && " · ", fact])}</span>
   );
-  // A goal is the title, and needs most of a row, so the tabs and the figures get a second one.
-  const hasTwoRows = hasTools && Boolean(run.goal);
+  // A goal needs most of a row, and tasks bring more tabs and buttons, so the tabs and the figures get a second one.
+  const hasTwoRows = hasTools && (Boolean(run.goal) || run.has_tasks);
   const mayRetry = may && run.resting && run.failed > 0;
   const repairs = may ? run.failed_answers : [];
   const isRetryInMenu = hasTools && repairs.length === run.failed;
