@@ -12,6 +12,13 @@ from .conftest import Pages, Start, approve_button, node_of
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(240)]
 APP = Path(__file__).parents[2] / "notebooks" / "own_app.py"
+WHOLE_RUN = """
+import panel as pn
+import hexdag_lab as hx
+
+lab = hx.Lab(pool="inline", store="memory://")
+pn.panel(lab.start(hx.Dag.of(hx.NodeSpec("one", lambda: 1)), goal="Count to one")).servable()
+"""
 
 
 def test_an_own_app_shows_live_waves_and_takes_a_vote(start: Start, port: int, pages: Pages, axe: str) -> None:  # noqa: F811
@@ -30,9 +37,7 @@ def test_an_own_app_shows_live_waves_and_takes_a_vote(start: Start, port: int, p
     approve_button(page).click()
     waves.get_by_text("v2", exact=True).wait_for()
     page.get_by_role("table", name="Parameters").wait_for()  # the diff of the new version
-    with page.expect_download() as download:
-        waves.get_by_role("button", name="Save report").click()
-    assert "Decisions of people" in download.value.path().read_text("utf-8")
+    assert waves.get_by_role("button", name="Save report").count() == 0, "a report has more than the app shows"
     assert settled(lambda: faults(page, ".hexdag-workbench")) == []
     assert pages.foreign() == []
     assert pages.errors == []
@@ -48,6 +53,19 @@ def test_an_app_without_a_template_fits_a_phone(start: Start, port: int, pages: 
     page.goto(f"http://127.0.0.1:{port}/app")
     approve_button(page).wait_for()
     assert "width=device-width" in page.locator("meta[name=viewport]").get_attribute("content")
+
+
+def test_a_whole_run_in_an_app_saves_its_report(start: Start, port: int, pages: Pages, tmp_path: Path) -> None:
+    app = tmp_path / "app.py"
+    app.write_text(WHOLE_RUN)
+    where = ["--address=127.0.0.1", f"--port={port}", f"--allow-websocket-origin=127.0.0.1:{port}"]
+    start("panel", "serve", str(app), *where).line("process id", 120)
+    page = pages.open("about:blank")
+    page.set_default_timeout(90_000)
+    page.goto(f"http://127.0.0.1:{port}/app")
+    with page.expect_download() as download:
+        page.get_by_role("button", name="Save report").click()
+    assert "<title>Count to one</title>" in download.value.path().read_text("utf-8")
 
 
 def test_a_saved_template_says_that_its_widgets_need_a_server(pages: Pages, tmp_path: Path) -> None:

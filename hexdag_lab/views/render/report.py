@@ -18,7 +18,6 @@ from itertools import islice
 from typing import Any
 
 from hexdag_lab.core.base.safe_text import visible
-from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.events import AnyEvent
 from hexdag_lab.core.machine.evolve import evolve
@@ -33,11 +32,11 @@ from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.runtime.publish.receipts import VersionScores
 from hexdag_lab.runtime.publish.run_view import RunView
 from hexdag_lab.serialization.preview import Preview, fitted, size_of
-from hexdag_lab.views.model import models, run_panel, tables, wording
+from hexdag_lab.views.model import findings, models, run_panel, tables, wording
 from hexdag_lab.views.model.calls import box_labels, money_line
 from hexdag_lab.views.model.case_table import saved_cases
 from hexdag_lab.views.model.decision import decision
-from hexdag_lab.views.model.findings import is_hidden
+from hexdag_lab.views.model.finding import is_hidden
 from hexdag_lab.views.model.graph import Stream
 from hexdag_lab.views.model.health import health_page
 from hexdag_lab.views.model.items import saved_items
@@ -90,7 +89,7 @@ def report(
         The text of the file.
     """
     versions = () if view is None else view.state.versions
-    is_private = cache(lambda node: any(_hides(version.dag, node) for version in versions))
+    is_private = cache(lambda node: any(findings.is_hidden(version.dag, node) for version in versions))
     events = list(_without_private_text(events, is_private))
     lines = [line for line in lines if not is_private(line.node)]
     results, diffs = None if view is None else ReportResults(view), _Diffs()
@@ -128,12 +127,6 @@ def report(
     }
     room = max(LEAST_FOR_RESULTS, MOST_BYTES - len(_page(reading, data).encode()))
     return _page(reading, data | {"previews": [] if results is None else results.within(room)})
-
-
-def _hides(dag: Dag, node: str) -> bool:
-    """Whether a node has `preview=False`, or is done by an agent that may quote such a node above it."""
-    spec = dag.nodes.get(node)
-    return spec is not None and (spec.hides_result or (spec.agent is not None and is_hidden(dag, node)))
 
 
 def _without_private_text(events: Iterable[AnyEvent], is_private: Callable[[str], bool]) -> Iterator[AnyEvent]:
@@ -311,7 +304,7 @@ class ReportResults:
         rec = state.nodes.get(name)
         if rec is None or rec.state is not NodeState.SUCCEEDED:
             return None
-        if state.dag.nodes[name].agent is not None and _hides(state.dag, name):
+        if not state.dag.nodes[name].hides_result and is_hidden(state, name):  # an answer inherits that
             return None
         stored = rec.preview or rec.result
         if stored not in self._numbers:

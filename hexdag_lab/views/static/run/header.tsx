@@ -51,7 +51,8 @@ export function Header(props: Props) {
       Retry failed nodes
     </button>
   );
-  const saveReport = !run.queue && <SaveReport run={run.run} bench={bench} say={say} />;
+  // A widget without tools must not give away more of the run than its app shows.
+  const saveReport = hasTools && <SaveReport run={run.run} bench={bench} say={say} />;
   async function askForRepairs() {
     const refusals = await Promise.all(repairs.map((note) => bench.acts({ act: "send_note", ...note })));
     say(refusals.filter(Boolean).join("; "));
