@@ -49,7 +49,7 @@ from hexdag_lab.views.model.spans import spans_of
 from hexdag_lab.views.model.tool_calls import is_about_call
 
 from .module import STATIC, bundle_text
-from .report_text import ReportText, report_text
+from .report_text import ReportOpening, report_text
 from .svg import run_svg
 from .versions import version_pair
 
@@ -259,7 +259,7 @@ def _code(state: RunState, code: str) -> str:
     return shown
 
 
-def _page(reading: ReportText, data: Mapping[str, Any]) -> str:
+def _page(reading: ReportOpening, data: Mapping[str, Any]) -> str:
     return f"""<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width">
 <meta http-equiv="Content-Security-Policy" content="{_POLICY}">

@@ -33,13 +33,13 @@ CELL_MARKUP = 45  #: bytes around the text of a table's cell
 MAX_PLAIN_YESES = 500  #: listed approvals without a reason, the latest ones
 
 
-class ReportText(NamedTuple):
+class ReportOpening(NamedTuple):
     title: str  #: plain text
     html: str
     nodes: list[str]  #: the tasks and answers whose results it shows
 
 
-def report_text(state: RunState, view: RunView | None, decisions: Sequence[PersonDecision]) -> ReportText:
+def report_text(state: RunState, view: RunView | None, decisions: Sequence[PersonDecision]) -> ReportOpening:
     """Return the beginning of a report. Without `view`, it has no results."""
     questions = _questions(state)
     answers = questions or ([] if state.queue is not None else findings.final_nodes(state.dag))
@@ -65,7 +65,9 @@ def report_text(state: RunState, view: RunView | None, decisions: Sequence[Perso
     for heading, body in sections.items():
         html += f'<section id="{_anchor(heading)}"><h2>{heading}</h2>{body}</section>'
     title = clean(" · ".join(subjects), MAX_TITLE) or f"{state.run}: {status_text(state)}, v{state.version}"
-    return ReportText(title, f'<article class="reading">{html}</article>', names if findings.has_tasks(state) else [])
+    return ReportOpening(
+        title, f'<article class="reading">{html}</article>', names if findings.has_tasks(state) else []
+    )
 
 
 def _questions(state: RunState) -> list[str]:
