@@ -6,6 +6,7 @@ from typing import Literal
 
 from hexdag_lab.core.machine.answers import standing_answer
 from hexdag_lab.core.machine.explain.forgotten_actions import risks_of_note
+from hexdag_lab.core.machine.explain.needed import needed_for
 from hexdag_lab.core.machine.model_calls.cost_guard import describe_hold, open_holds
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
@@ -24,7 +25,7 @@ def why_not_asked(state: RunState, node: str) -> str:
     proposals = (proposal for proposal in state.open_proposals() if not proposal.is_answer)
     if any(proposal.by == state.owner and node in proposal.changeset.new_specs for proposal in proposals):
         return f"The question {node} waits for a vote."
-    return "" if node in state.dag else f"The question {node} is not in the run. Run this cell to ask it."
+    return "" if node in state.dag else f"The question {node} is not in the run."
 
 
 def concerns(state: RunState, proposal: Proposal, node: str) -> bool:
@@ -34,7 +35,7 @@ def concerns(state: RunState, proposal: Proposal, node: str) -> bool:
     return proposal.call is None and node in proposal.changeset.touches
 
 
-def question_cell(view: RunView, node: str) -> QuestionCellData:
+def question_cell(view: RunView, node: str, viewer: str) -> QuestionCellData:
     state = view.state
     finding = finding_of(view, node)
     cell: QuestionCellData = {
@@ -52,9 +53,12 @@ def question_cell(view: RunView, node: str) -> QuestionCellData:
     cell["waits"] = view.why(node) or ""
     if hold := open_holds(state).get(node):
         cell["waits"] = f"asks before it goes on: {describe_hold(hold)}"
-    if standing_answer(state, node) is not None:
+    if finding["state"] == "proposed":
+        voters = needed_for(state, state.proposals[finding["proposal"]], viewer).words(viewer)
+        cell["waits"] = f"The answer waits for {voters or 'its vote'}"
+    elif standing_answer(state, node) is not None:
         cell["waits"] = cell["waits"] or RUNS_AGAIN
-    elif state.nodes[node].is_under_way and finding["state"] != "proposed":
+    elif state.nodes[node].is_under_way:
         latest = latest_step(view, node)
         cell["step"] = latest["step"]
         cell["doing"] = "" if cell["waits"] else latest["doing"]

@@ -96,7 +96,7 @@ class _QuestionCell:
 
     def __init__(self, view: RunView, name: str) -> None:
         self._name = name
-        self._css_class = f"hexdag-question-{secrets.token_hex(4)}"
+        self._css_class = "hexdag-question"
         self._handle = DisplayHandle()
         self._widget: QuestionWidget | None = None
         self._drawn_from: object = None
@@ -107,6 +107,8 @@ class _QuestionCell:
             from .question_widget import QuestionWidget
         except ImportError:  # there are no widgets, so the picture stays in sight
             return
+        self._css_class += f"-{secrets.token_hex(4)}"  # its rule holds for all notebooks of a page
+        self._picture["css_class"] = self._css_class
         self._widget = QuestionWidget(
             run, self._name, source=source, variables=variables, picture=lambda: self._picture
         )
@@ -147,6 +149,7 @@ class _QuestionCell:
             finding = finding_of(view, self._name)
             if finding["state"] == "working" and self._widget is not None:  # it has each step
                 finding["text"] = f"{finding['agent']} is at work"
+            finding["cost"] = ""  # nbval compares the picture with that of another run
             text, html = finding_text(finding), finding_html(finding)
         html = f'<div class="{self._css_class}"><div class="{_NO_FORMULAS}">{html}</div></div>'
         if self._widget is not None:

@@ -123,7 +123,7 @@ class QuestionPart(RequestsPart):
 
         if absence := why_not_asked(state, self._node):
             return {**parts, "question_cell": None, "notice": absence}
-        cell = question_cell(view, self._node)
+        cell = question_cell(view, self._node, viewer)
         if self._shows_tries:
             cell["tries"] = tries_of(view, self._node)
         if self._pages > 1:  # after a reload, JupyterLab no longer applies the kernel's updates to that output

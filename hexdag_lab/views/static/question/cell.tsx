@@ -48,7 +48,8 @@ function Question({ bench, parts, cell }: Props & CellProps) {
   const action = useAction(acts);
   const draft = useDraft();
   const taking = useTaking(bench);
-  useEffect(() => cell.picture && findNotebook(bench.box)?.keepPicture(cell.picture), [cell.picture?.html]);
+  const notebook = findNotebook(bench.box);
+  useEffect(() => cell.picture && notebook?.keepPicture(cell.picture), [cell.picture?.html, notebook]);
 
   const { node, state } = finding;
   const sendNote = (text: string) => acts({ act: "send_note", node, text });

@@ -1,6 +1,6 @@
 // *Take the code*: puts an answer's function in place of its question, or else shows it to copy. Nothing is run.
 
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import type { CellEdit, TakenCode } from "../messages.d.ts";
 import { Link, Said } from "../review/controls.tsx";
 import { findNotebook } from "../study/find_notebook.ts";
@@ -55,11 +55,13 @@ export function useTaking(bench: QuestionBench) {
 }
 
 export function Taken({ taking: { taken, isInCell, undo, close } }: { taking: ReturnType<typeof useTaking> }) {
+  const message = useRef<HTMLParagraphElement>(null);
+  useEffect(() => message.current?.focus(), [taken]); // the button that had the focus is gone
   if (typeof taken === "string") return <Said text={taken} />;
   if (taken.edits.length === 0) return <CodeToCopy of={taken} close={close} />;
   if (!isInCell) return null;
   return (
-    <p role="status" class="question-taken">
+    <p ref={message} role="status" class="question-taken" tabIndex={-1}>
       <b>The cell now has the code.</b> {[OUTSIDE, ...taken.remarks].join(" ")} <Link act={undo}>Undo</Link>
     </p>
   );
