@@ -1,8 +1,10 @@
 """What a question's cell gets from its kernel: in a browser, under nbclient and nbval, and in a terminal."""
 
 import json
+import os
 import subprocess
 import sys
+from contextlib import closing
 
 import pytest
 
@@ -11,10 +13,11 @@ from hexdag_lab.views.model.messages import ToPage
 from tests.agents.computing.kit import COMPUTES, python
 from tests.views.protocol import is_declared
 
-from .kernels import Kernel
+from .kernels import ROOT, Kernel
 from .question_kit import ASK_HALF, ASK_TOTAL, DATA, TOTAL, WORDS, Models
 
 pytestmark = [*COMPUTES, pytest.mark.slow, pytest.mark.timeout(300)]
+COLAB = ROOT / ".venv-colab" / "site-packages"
 COUNT_THREADS = """import threading
 print(sum(thread.name in ("hexdag-view", "hexdag-observer") for thread in threading.enumerate()))"""
 
@@ -22,9 +25,9 @@ print(sum(thread.name in ("hexdag-view", "hexdag-observer") for thread in thread
 class Page(Kernel):
     """Also keeps the latest picture, and the size of each widget's first message."""
 
-    def __init__(self, folder):
+    def __init__(self, folder, **options):
         self.picture, self.widget_sizes = {}, []
-        super().__init__(folder, notebook="sales.ipynb")
+        super().__init__(folder, notebook="sales.ipynb", **options)
 
     def _heard(self, message):
         content = message["content"]
@@ -168,6 +171,22 @@ def test_an_answer_that_only_the_owner_may_see_has_its_card(page, models):
     page.question(state="done")
     page.until(lambda: "By " in page.picture["text/html"])
     assert not any(text in str([page.pages, page.picture]) for text in (WORDS, "'345'", ">345<"))
+
+
+def test_the_answer_stays_if_the_lab_is_closed_at_once(page, models):
+    for cell in (models.first_cell(), DATA, ASK_TOTAL, "total.result()\nlab.close()"):
+        page.run(cell)
+    page.until(lambda: all(part in page.picture["text/html"] for part in ("approved by", "345")))
+    page.question(state="done")
+
+
+@pytest.mark.skipif(not COLAB.exists(), reason="Colab's pins are not here: sh .ci/colab")
+def test_the_answer_arrives_with_colabs_pins(tmp_path, models):
+    with closing(Page(tmp_path, path=os.pathsep.join([str(COLAB), str(ROOT)]))) as page:
+        for cell in (models.first_cell(), DATA, ASK_TOTAL):
+            page.run(cell)
+        page.question(state="done", words=WORDS)
+        page.until(lambda: "approved by" in page.picture["text/html"])
 
 
 def test_an_executed_notebook_has_the_answer_of_its_last_cell_and_nbval_agrees(tmp_path, models):
