@@ -20,7 +20,7 @@ from .finding import words_html
 from .verdict_card import FRAME, fold_html
 
 #: A reversed column starts at its end, so the latest step is in sight without a script.
-_SCROLLER = "display:flex;flex-direction:column-reverse;max-height:560px;overflow:auto"
+_SCROLLER = "display:flex;flex-direction:column-reverse;max-height:460px;overflow:auto"
 _TEXT = "margin:2px 0;white-space:pre-wrap;overflow-wrap:anywhere;font-size:12px"
 _CODE = f"{_TEXT};padding:6px 10px;border-radius:6px;background:#8881"
 _NOTE = "margin:6px 0;padding-left:8px;border-left:3px solid #d99a00"

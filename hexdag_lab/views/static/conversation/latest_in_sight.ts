@@ -5,6 +5,7 @@ import { useLayoutEffect } from "preact/hooks";
 import { scrollerOf } from "../review/buttons_in_sight.ts";
 
 const NEAR = 24; // pixels from the end, within which a reader still follows
+const STICKY_BUTTONS = 64; // pixels at the bottom of a panel, which its own buttons may cover
 
 /** Only the nearest box that scrolls is moved. `scrollIntoView` would also move the notebook around it. */
 export function useLatestInSight(talk: RefObject<HTMLElement>, isWanted = false) {
@@ -14,7 +15,10 @@ export function useLatestInSight(talk: RefObject<HTMLElement>, isWanted = false)
     if (!isWanted || !element || !turns) return undefined;
     const box = getComputedStyle(element).overflowY === "visible" ? scrollerOf(element) : element;
     if (!box) return undefined;
-    const below = () => turns.getBoundingClientRect().bottom - box.getBoundingClientRect().top - box.clientHeight;
+    const below = () => {
+      const end = turns.getBoundingClientRect().bottom - box.getBoundingClientRect().top + STICKY_BUTTONS;
+      return Math.min(end, box.scrollHeight - box.scrollTop) - box.clientHeight;
+    };
     let isFollowing = true;
     let top = box.scrollTop;
     // A scroll event comes a frame late, so the position is also looked at before each move.
