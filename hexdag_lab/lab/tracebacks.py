@@ -7,9 +7,11 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from textwrap import dedent
+from typing import Any
 
 from hexdag_lab.core.base.errors import Refused, RunFailed
 from hexdag_lab.core.base.safe_text import safe
+from hexdag_lab.core.dag.code.own_code import is_module_level
 from hexdag_lab.core.dag.code.secrets import masked_code
 from hexdag_lab.core.dag.code.syntax import lines_of
 from hexdag_lab.core.runs.run import Failure
@@ -70,7 +72,7 @@ def _frame(text: str) -> str:
     if found is None:
         return text.rstrip()
     file, number, function = found[1], int(found[2]), found[3]
-    where = "" if function == "<module>" else f", in {function}"
+    where = "" if is_module_level(function) else f", in {function}"
     cell, lines = _cell(file)
     if not 0 < number <= len(lines):
         return f"File {file}:{number}{where}\n" + "".join(
@@ -89,6 +91,15 @@ def _cell(file: str) -> tuple[str, list[str]]:
         return "", []
     # ipykernel names the file after the cell's text, in a folder that changes with each restart.
     for name in (file, str(Path(compiler.get_code_name("", "", 0)).parent / Path(file).name)):
-        if label := compiler.format_code_name(name):
+        if label := _label(compiler, name):
             return " ".join(label), lines_of(masked_code("".join(linecache.getlines(name)), keep_lines=True))
     return "", []
+
+
+def _label(compiler: Any, file: str) -> Iterable[str] | None:
+    """Return the words that name a cell's file, such as "Cell" and "In[3]"; None for any other file."""
+    if hasattr(compiler, "format_code_name"):
+        label: Iterable[str] | None = compiler.format_code_name(file)
+        return label
+    # IPython 7 does not remember the numbers of its cells.
+    return ["Cell"] if file in getattr(linecache, "_ipython_cache", ()) else None

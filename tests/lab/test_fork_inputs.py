@@ -60,3 +60,40 @@ def test_it_asks_no_planner_if_nothing_fails(lab):
     run = lab.start(hx.Dag.of(total), inputs={"sales": [1, 2]})
     run.wait(60)
     assert (run.fork(inputs={"sales": [5]}).wait(60)["total"], occasions) == (5, ["plan"])
+
+
+@pytest.mark.filterwarnings("ignore:write repeats a call")
+def test_a_planned_team_repeats_no_action_and_is_replanned_only_after_an_unmet_check_or_a_failure(lab, tmp_path):
+    occasions, log = [], tmp_path / "sent"
+
+    @hx.tool
+    def send(text):
+        with log.open("a") as file:
+            file.write(f"{text}\n")
+
+    def write(inputs):
+        send(inputs["season"])
+        return inputs["season"].lower()
+
+    def plan(turn, context):
+        occasions.append(turn.occasion)
+        if turn.occasion == "plan":
+            return context.change().add_node(hx.task("writer", "Write.", name="write").after("season"))
+        return "I cannot"
+
+    lab.add_agent(hx.Agent("planner", plans=True, reply=plan))
+    lab.add_agent(hx.Agent("writer", does="Writes", run=write))
+    run = lab.start(goal="Publish", inputs={"season": "spring"}, done_when=lambda result: result != "winter")
+    run.wait_for_inbox(60)[0].vote(lab.owner, "approve")
+    run.wait(60)
+
+    autumn = run.fork(inputs={"season": "autumn"})
+    assert autumn.wait(60)["write"] == "autumn"
+    assert (log.read_text().split(), occasions) == (["spring", "autumn"], ["plan"])
+    (question,) = autumn.fork(inputs={"season": "spring"}).wait_for_inbox(60)
+    assert "send(text='spring')" in question.text
+    assert log.read_text().split() == ["spring", "autumn"]
+    run.fork(inputs={"season": "winter"}).wait_for_inbox(60)
+    assert occasions == ["plan", "unmet"]
+    run.fork(inputs={"season": 4}).wait_for_inbox(60)
+    assert occasions == ["plan", "unmet", "repair"]

@@ -295,3 +295,17 @@ def test_an_object_that_was_changed_in_place_is_a_new_value(lab: hx.Lab) -> None
     terms.level = 2
     run.set_params("offer", {"terms": terms}).wait()
     assert run.wait()["offer"] == 10
+
+
+def test_a_node_that_parses_text_has_read_no_file(lab):
+    def is_python():
+        import ast
+
+        try:
+            return bool(ast.parse("not Python at all"))
+        except SyntaxError:
+            return False
+
+    run = lab.start(hx.Dag.of(is_python))
+    run.wait(60)
+    assert "It reads" not in run.code()

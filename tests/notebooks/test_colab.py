@@ -27,6 +27,12 @@ lab.add_agent(hx.LLMAgent("analyst", model="scripted", url={url!r}, python=True)
 sales = pd.DataFrame({{"units": [2, 3]}})
 """
 TOTAL = "def total(sales):\n    return int(sales['units'].sum())\n"
+SHOW_ERROR = """
+try:
+    broken.result()
+except ZeroDivisionError as error:
+    print(*error._render_traceback_())
+"""
 PROPOSE = """
 lab.add_agent(hx.Agent("critic"))
 proposal = run.propose(run.dag.add_node(hx.NodeSpec("more", lambda: 7)), by="critic")
@@ -60,8 +66,13 @@ def test_a_question_a_node_and_a_click_work_with_colabs_pins(kernel, endpoint):
     node = kernel.run("run = lab.live()\n@hx.node\ndef twice(total):\n    return 2 * total")
     assert kernel.run("print(twice.result())").text == "10\n"
 
+    kernel.run("for number in (1, 2):\n    twice.as_node(f'twice_{number}')")
+    assert kernel.run("print(sorted(run.wait(60)))").text.endswith("['total', 'twice', 'twice_1', 'twice_2']\n")
+
     kernel.run(PROPOSE)
     kernel.vote("approve")
     assert kernel.run("print(run.wait(60)['more'])").text == "7\n"
+    kernel.run("@hx.node\ndef broken():\n    return 1 / 0")
+    assert "----> 3     return 1 / 0" in kernel.run(SHOW_ERROR).text
     assert "Traceback" not in question.text + node.text
     assert len(endpoint.asked) == 2

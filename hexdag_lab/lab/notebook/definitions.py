@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from weakref import WeakKeyDictionary, WeakSet
 
 from hexdag_lab.core.base.errors import DagError
+from hexdag_lab.core.dag.code.own_code import is_module_level
 from hexdag_lab.core.dag.code.references import plain_function
 from hexdag_lab.core.dag.code.syntax import Function, body_of, global_statements, root_of
 from hexdag_lab.core.dag.node import Node, NodeSpec, as_defined, variant
@@ -25,7 +26,7 @@ _DEPTH = 3  #: levels of lists and dicts that are searched
 _SAMPLE = 50  #: a container is only searched if one of its first items is a node, because most hold data
 _PROPOSES = re.compile(r"\b(add_node|add_subgraph|replace_node)\(")
 _BUILDS = re.compile(r"\b(Dag\.of|fork|reload)\(")
-_TOP_LEVEL = frozenset({"<module>", "<listcomp>", "<dictcomp>", "<setcomp>", "<genexpr>"})
+_COMPREHENSIONS = frozenset({"<listcomp>", "<dictcomp>", "<setcomp>", "<genexpr>"})
 
 
 class DefinedNode(NamedTuple):
@@ -109,7 +110,8 @@ class Definitions:
 
     def node_made(self, node: object, caller: FrameType) -> None:
         """Keep a node that the running cell makes itself, since a loop may leave it in no variable."""
-        cell, own = self._running, caller.f_globals is self._names and caller.f_code.co_name in _TOP_LEVEL
+        is_top_level = is_module_level(caller.f_code.co_name) or caller.f_code.co_name in _COMPREHENSIONS
+        cell, own = self._running, caller.f_globals is self._names and is_top_level
         if cell and cell.collects and own and isinstance(node, Node | NodeSpec) and node.name not in cell.functions:
             cell.made.append(node)
             self._seen.add(node.name)

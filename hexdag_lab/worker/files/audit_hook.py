@@ -105,6 +105,8 @@ class Accesses:
             self.read[path, kind] = signature_of(path, kind)
 
     def _open(self, caller: FrameType, path: Any, mode: str | None, flags: int) -> None:
+        if path in ("<unknown>", b"<unknown>"):  # for a syntax error, `ast.parse` looks for a file of that name
+            return
         if flags & _WRITING:
             self.written.add(_absolute(path))
         elif mode is not None or package_of_frame(caller) != "shutil":  # `rmtree` opens names relative to a descriptor

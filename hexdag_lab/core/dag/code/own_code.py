@@ -33,6 +33,11 @@ def is_own(module: str, home: str = "") -> bool:
     return not is_installed(getattr(sys.modules.get(module), "__file__", None) or "")
 
 
+def is_module_level(code_name: str) -> bool:
+    """Return whether code is the top level of a module or a cell. IPython 7.34 names that "<cell line: 3>"."""
+    return code_name == "<module>" or code_name.startswith("<cell line: ")
+
+
 def is_installed(path: str) -> bool:
     """Return whether a file belongs to an installed package."""
     return not {"site-packages", "dist-packages"}.isdisjoint(path.replace("\\", "/").split("/"))

@@ -53,7 +53,7 @@ def _unlisted_cells(shell: Any, listed: list[PastCell]) -> Iterator[PastCell]:
     last_listed = {_without_spaces(cell.text): cell.number for cell in listed}
     compiled = [
         PastCell("".join(linecache.getlines(file)), count - forgotten, file)
-        for file, count in list(shell.compile._filename_map.items())
+        for file, count in list(getattr(shell.compile, "_filename_map", {}).items())  # since IPython 8
     ]
     wrapped = {_wrapped_by(cell.text) for cell in compiled}
     for cell in compiled:

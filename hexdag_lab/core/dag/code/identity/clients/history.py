@@ -16,6 +16,7 @@ from types import ModuleType
 from typing import Any
 
 from hexdag_lab.core.base.thread_frames import innermost_frames, stack_from
+from hexdag_lab.core.dag.code.own_code import is_module_level
 from hexdag_lab.core.dag.code.slicing import bound_by, read_by
 from hexdag_lab.core.dag.code.syntax import (
     Function,
@@ -221,7 +222,7 @@ def _running_line(names: dict[str, Any]) -> tuple[str, int]:
     place = "", _ALL_LINES
     for innermost in innermost_frames().values():
         for frame in stack_from(innermost):  # the outermost counts, since a magic runs its own code inside the cell's
-            if frame.f_globals is names and frame.f_code.co_name == "<module>":
+            if frame.f_globals is names and is_module_level(frame.f_code.co_name):
                 place = frame.f_code.co_filename, frame.f_lineno
     return place
 
