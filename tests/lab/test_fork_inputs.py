@@ -72,8 +72,8 @@ def test_a_planned_team_repeats_no_action_and_is_replanned_only_after_an_unmet_c
             file.write(f"{text}\n")
 
     def write(inputs):
-        send(inputs["season"])
-        return inputs["season"].lower()
+        send(inputs["season"].lower())
+        return inputs["season"]
 
     def plan(turn, context):
         occasions.append(turn.occasion)
@@ -88,12 +88,15 @@ def test_a_planned_team_repeats_no_action_and_is_replanned_only_after_an_unmet_c
     run.wait(60)
 
     autumn = run.fork(inputs={"season": "autumn"})
+    autumn.wait_for_inbox(60)[0].vote(lab.owner, "approve")  # the call differs from the one that it has inherited
     assert autumn.wait(60)["write"] == "autumn"
     assert (log.read_text().split(), occasions) == (["spring", "autumn"], ["plan"])
-    (question,) = autumn.fork(inputs={"season": "spring"}).wait_for_inbox(60)
-    assert "send(text='spring')" in question.text
+    (question,) = run.fork(inputs={"season": "Spring"}).wait_for_inbox(60)
+    assert "Was send(text='spring') done?" in str(question)
     assert log.read_text().split() == ["spring", "autumn"]
-    run.fork(inputs={"season": "winter"}).wait_for_inbox(60)
+    winter = run.fork(inputs={"season": "winter"})
+    winter.wait_for_inbox(60)[0].vote(lab.owner, "approve")
+    winter.wait_for_inbox(60)
     assert occasions == ["plan", "unmet"]
     run.fork(inputs={"season": 4}).wait_for_inbox(60)
     assert occasions == ["plan", "unmet", "repair"]

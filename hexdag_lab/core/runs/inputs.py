@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Container, Iterable, Mapping
 
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.changeset import Changeset
@@ -22,6 +22,11 @@ def taken(entry: Entry, inputs: Mapping[str, ValueRef]) -> list[str]:
 def names_no_input(entry: Entry) -> bool:
     """Whether a node is a task that names neither a node nor an input. If its agent computes, it gets all inputs."""
     return is_task(entry.spec) and not entry.wires and not entry.spec.inputs
+
+
+def shared_inputs(nodes: Container[str], inputs: Iterable[str]) -> list[str]:
+    """Return what a task that names no input gets: all but those of one node, such as a question's "drop.sales"."""
+    return [key for key in inputs if "." not in key or key.partition(".")[0] not in nodes]
 
 
 def taken_by_parameter(entry: Entry, inputs: Mapping[str, object]) -> dict[str, str]:
@@ -61,4 +66,6 @@ def readers(dag: Dag, inputs: FrozenDict[ValueRef], change: Changeset) -> dict[s
     if not change.inputs:
         return {}
     both = {**inputs, **inputs_after(inputs, change)}
-    return {name: key for name, entry in dag.entries.items() for key in taken(entry, both) if key in change.inputs}
+    shared = {key: both[key] for key in shared_inputs({*dag, *change.nodes}, both)}
+    keys = {name: taken(entry, shared if names_no_input(entry) else both) for name, entry in dag.entries.items()}
+    return {name: key for name in keys for key in keys[name] if key in change.inputs}

@@ -25,7 +25,7 @@ from hexdag_lab.core.dag.wiring import MANY
 from hexdag_lab.core.machine import effects as ef
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
-from hexdag_lab.core.machine.answers import answers_above, computation_of, computes, takes_all_inputs
+from hexdag_lab.core.machine.answers import answers_above, computation_of, computes, run_inputs_for, takes_all_inputs
 from hexdag_lab.core.machine.budget.limits import Purse, purse
 from hexdag_lab.core.machine.discussion import briefings
 from hexdag_lab.core.machine.discussion.goal_checks import follow_goal, needs_call
@@ -510,7 +510,7 @@ def _upstream_inputs(state: RunState, entry: Entry) -> list[Input]:
 
 def _run_inputs(state: RunState, name: str) -> list[Input]:
     if takes_all_inputs(state, state.dag.entries[name]):  # a task has no parameters for them, so it collects them
-        return [Input(MANY, key, 0, kept) for key, kept in state.inputs.items()]
+        return [Input(MANY, key, 0, state.inputs[key]) for key in run_inputs_for(state, name)]
     return [Input(param, "", 0, kept) for param, kept in given(state, name)]
 
 
