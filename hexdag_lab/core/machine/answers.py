@@ -13,7 +13,7 @@ from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.tasks import TITLE, is_task
 from hexdag_lab.core.dag.wiring import MANY
 from hexdag_lab.core.runs.computation import TRY_SECONDS, AnswerAbove, Computation, SentBack
-from hexdag_lab.core.runs.inputs import names_no_input, taken_by_parameter
+from hexdag_lab.core.runs.inputs import names_no_input, shared_inputs, taken_by_parameter
 from hexdag_lab.core.runs.sandbox import Sandbox
 
 from .proposals import answer_reviews
@@ -70,7 +70,7 @@ def run_inputs_for(state: RunState, name: str) -> dict[str, str]:
     """Return the run's inputs that a node gets, by the name under which it gets each."""
     entry = state.dag.entries[name]
     if takes_all_inputs(state, entry):
-        return {key: key for key in state.inputs}
+        return {key: key for key in shared_inputs(state.dag, state.inputs)}
     return taken_by_parameter(entry, state.inputs)
 
 

@@ -256,7 +256,7 @@ def _start(step: Step, m: ms.StartRun) -> None:
         awaits_options=m.awaits_options,
     )  # fmt: skip
     inherit(step, m.inherited)
-    if not m.is_fork or step.state.lacks_plan:
+    if (not m.is_fork or step.state.lacks_plan) and not m.awaits_options:  # until then, it has only questions
         turns.ask_for_plans(step)
         holding.hold_for_plans(step)
     step.act(ef.Publish(1, step.state.dag))

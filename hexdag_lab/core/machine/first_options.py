@@ -24,6 +24,5 @@ def set_options(step: Step, m: ms.SetOptions) -> None:
         ev.OptionsSet, by=m.by, policy=policy, tool_policy=m.tool_policy, schedule=m.schedule, budget=m.budget,
         goal=m.goal, done_when=m.done_when,
     )  # fmt: skip
-    if m.goal:
-        turns.ask_for_plans(step)
+    turns.ask_for_plans(step)
     return step.reply(True)

@@ -17,7 +17,7 @@ from hexdag_lab.core.machine.answers import computes, question_digest, why_words
 from hexdag_lab.core.machine.proposals.answer_reviews import approved_answer, review_of
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
-from hexdag_lab.core.runs.inputs import names_no_input, taken_by_parameter
+from hexdag_lab.core.runs.inputs import names_no_input, shared_inputs, taken_by_parameter
 from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.core.votes.policies.for_answers import WHY_OWNER
 
@@ -152,7 +152,8 @@ def exported_answer(
     entry = dag.entries[name]
     if entry.spec.answer is None or entry.spec.answer.question != question_digest(entry):
         return None
-    run_inputs = {key: key for key in inputs} if names_no_input(entry) else taken_by_parameter(entry, inputs)
+    shared = {key: key for key in shared_inputs(dag, inputs)}
+    run_inputs = shared if names_no_input(entry) else taken_by_parameter(entry, inputs)
     needs_pictures |= any(reads_pictures(dag.nodes[below]) for below in dag.below(name))
     return as_function(
         entry, run_inputs, graph_names={*dag, *inputs}, is_taken=is_taken, module=module, needs_pictures=needs_pictures
