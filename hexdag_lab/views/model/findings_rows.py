@@ -17,7 +17,7 @@ from .finding import finding_line, is_hidden
 from .findings import all_groups, final_nodes, group_title, node_title, shared_start
 from .findings_data import FindingsRow
 
-MAX_NAMED = 4  #: tasks in the line of their group
+MAX_NAMED = 3  #: tasks in the line of their group
 MAX_AWAITED = 2  #: nodes in the line of one that waits for them
 #: A group shows the task that comes first here.
 _URGENCY = (NodeState.FAILED, NodeState.RUNNING, NodeState.SUSPENDED, NodeState.BLOCKED, NodeState.READY)

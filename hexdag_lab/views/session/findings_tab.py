@@ -17,7 +17,7 @@ from hexdag_lab.views.model.messages import ShownParts
 
 from .findings_search import ResultSearch
 
-PAGE = 10  #: rows or hits at first, which is about a screenful
+PAGE = 8  #: rows or hits at first, which is about a screenful
 LATER_PAGE = 40
 MAX_NOES = 3  #: that are in sight while the decisions are folded
 MAX_SEARCH = 200  #: characters

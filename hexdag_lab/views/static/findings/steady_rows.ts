@@ -11,10 +11,9 @@ export function useSteadyRows() {
   useLayoutEffect(() => {
     if (!box || !(box.firstElementChild instanceof HTMLElement)) return;
     const rows = box.firstElementChild;
-    if (!row?.isConnected) {
-      box.style.maxHeight = rows.style.minHeight = "";
-      return;
-    }
+    const release = () => void (box.style.maxHeight = rows.style.minHeight = "");
+    box.onscroll = () => box.scrollTop === 0 && release(); // at the top, the box can grow without moving a row
+    if (!row?.isConnected) return release();
     const shift = row.getBoundingClientRect().top - top;
     if (Math.abs(shift) < 1) return;
     const wanted = box.scrollTop + shift;
@@ -27,13 +26,13 @@ export function useSteadyRows() {
   return ref;
 }
 
-/** The row in sight that has the focus, or else is open, or else the first, once the reader has scrolled. */
+/** The row in sight that has the focus, or else is open or pointed at, or else the first, once the reader has scrolled. */
 function rowBeingRead(box: HTMLElement): Element | undefined {
   const { top, bottom } = box.getBoundingClientRect();
   const rows = [...box.querySelectorAll("[data-row]")].filter((row) => {
     const rectangle = row.getBoundingClientRect();
     return rectangle.bottom > top && rectangle.top < bottom;
   });
-  const chosen = rows.find((row) => row.matches(":focus-within")) ?? rows.find((row) => row.matches(".is-open"));
+  const chosen = rows.find((row) => row.matches(":focus-within")) ?? rows.find((row) => row.matches(".is-open, .is-answer:hover"));
   return chosen ?? (box.scrollTop > 0 ? rows[0] : undefined);
 }
