@@ -31,7 +31,7 @@ def test_all_pages_and_panes_are_sent_as_declared_and_every_declared_part_is_sen
             for pane in PANES:
                 screen.go(pane=pane, node="fit", tab="Code", group=["fit", "held"])
                 until(lambda pane=pane: screen.parts.get("pane", {}).get("name") == pane)
-            screen.go(adds_step=True)
+            screen.go(findings={}, adds_step=True)
             until(lambda: "step_choices" in screen.parts)
             assert screen.act("steer", verb="cancel") == ""
             until(lambda: any(message["t"] == "delta" for message in screen.graph))
@@ -42,7 +42,7 @@ def test_all_pages_and_panes_are_sent_as_declared_and_every_declared_part_is_sen
         finally:
             screen.bench.stop()
             gates.reset()
-    of_widgets = {"study_cell", "waves", "result_id", "change_svg", "conversation", "trial"}
+    of_widgets = {"study_cell", "waves", "result_id", "change_svg", "conversation", "trial", "finding", "question_cell"}
     of_files = {"file_page", "file_history", "file_waves"}  # see test_file_screens.py
     of_queues = {"health"}  # see test_health_page.py
     assert set(screen.parts) == set(get_type_hints(ShownParts)) - of_widgets - of_files - of_queues
