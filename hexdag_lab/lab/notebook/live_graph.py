@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from hexdag_lab.core.base import screens
 from hexdag_lab.core.base.errors import HexdagError, Refused
 from hexdag_lab.core.base.wording import listed
-from hexdag_lab.core.dag.asked import is_question, own_inputs
+from hexdag_lab.core.dag import asked as asked_tasks
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.code.display import text_diff
 from hexdag_lab.core.dag.code.identity.function_code import Code
@@ -50,8 +50,8 @@ from hexdag_lab.runtime.publish.run_view import Read, RunView
 from . import approved as approved_cells
 from . import definitions, earlier_prices, follower, live_inputs, loaded_modules, taken_cells
 from . import graph_update as graph_updates
+from . import questions as asked_questions
 from . import refresh as refreshes
-from .questions import AskedQuestion, questions_in, with_own_inputs
 
 if TYPE_CHECKING:
     from IPython.core.interactiveshell import ExecutionInfo, ExecutionResult, InteractiveShell
@@ -181,7 +181,7 @@ class LiveGraph(FollowingRun):
     ) -> None:
         self._connection, self.run_id, self._repeat, self._inputs = connection, run_id, repeat, inputs
         self.only_questions = only_questions
-        self.questions: dict[str, AskedQuestion] = {}
+        self.questions: dict[str, asked_questions.AskedQuestion] = {}
         self.is_dry_run = self.feed.state.dry_run is not None
         self.shell = shell_here()
         self.notebook = follower.notebook_name(self.shell)
@@ -327,10 +327,12 @@ class LiveGraph(FollowingRun):
         for name in self._left_to_planners():
             found.pop(name, None)
         # A question counts only in the variable of its name, and only in the run where it was asked.
-        found = {name: one for name, one in found.items() if not isinstance(one.origin[0], AskedQuestion)}
+        found = {
+            name: one for name, one in found.items() if not isinstance(one.origin[0], asked_questions.AskedQuestion)
+        }
         if self.only_questions:
             found = {}
-        self.questions = questions_in(self.shell).of_run(self._connection, self.run_id)
+        self.questions = asked_questions.questions_in(self.shell).of_run(self._connection, self.run_id)
         found |= {name: definitions.DefinedNode(one.spec, (one, None)) for name, one in self.questions.items()}
         made = [name for name, one in found.items() if not one.is_from(self.defined.get(name))]
         functions = [name for name in made if name not in self.questions]  # a question's cell shows it itself
@@ -393,7 +395,7 @@ class LiveGraph(FollowingRun):
         def left() -> float | None:
             return None if give_up is None else max(0.0, give_up - time.monotonic())
 
-        is_question = isinstance(self.shell.user_ns.get(name), AskedQuestion)
+        is_question = isinstance(self.shell.user_ns.get(name), asked_questions.AskedQuestion)
         if self.only_questions and refresh and not is_question:
             raise only_questions_error(name)
         with self._lock:
@@ -495,7 +497,9 @@ class LiveGraph(FollowingRun):
         update_to = partial(
             graph_updates.graph_update,
             state,
-            inputs=with_own_inputs(state, inputs, {name: one.origin[0] for name, one in self.defined.items()}),
+            inputs=asked_questions.with_own_inputs(
+                state, inputs, {name: one.origin[0] for name, one in self.defined.items()}
+            ),
             merged=self._merged,
             renewed=others.renewed,
             agreed=self._agreed,
@@ -638,7 +642,7 @@ class LiveGraph(FollowingRun):
             name: spec for name, spec in state.dag.nodes.items() if name not in self.defined and not part_of(spec)
         }
         for name in lacking.keys() & self.shell.user_ns.keys():  # after *Take the code*, its variable has the value
-            if is_question(lacking[name]) and not isinstance(self.shell.user_ns.get(name), Node | NodeSpec):
+            if asked_tasks.is_question(lacking[name]) and not isinstance(self.shell.user_ns.get(name), Node | NodeSpec):
                 del lacking[name]
         saved = _saved_text(self.notebook) if lacking.keys() - self._ever else None
         former = tuple(
@@ -673,8 +677,8 @@ def _may_be_own_doing(state: RunState, change: Changeset, name: str) -> bool:
 
 def _wired_as_in(dag: Dag, cell: definitions.DefinedNode) -> NodeSpec:
     """Return a cell's node with the `inputs` that a proposal has given it, since a decorator cannot state them."""
-    is_spec = any(isinstance(part, NodeSpec | AskedQuestion) for part in cell.origin)
-    if is_spec or cell.spec.name not in dag or own_inputs(dag.nodes[cell.spec.name]):
+    is_spec = any(isinstance(part, NodeSpec | asked_questions.AskedQuestion) for part in cell.origin)
+    if is_spec or cell.spec.name not in dag or asked_tasks.own_inputs(dag.nodes[cell.spec.name]):
         return cell.spec
     return cell.spec.with_inputs_of(dag.nodes[cell.spec.name])
 
