@@ -113,6 +113,13 @@ def test_one_call_is_rejected_and_approve_all_leaves_out_one_that_came_later(lab
     assert pages.errors == []
 
 
+def test_a_long_text_leaves_the_buttons_of_its_call_in_sight(lab, address, pages):
+    start(lab, hx.NodeSpec("work", lambda: publish("shop", "Dutch", "A line\n" * 11)))
+    page = pages.open(address, viewport={"width": 1280, "height": 500})
+    expect(button(page, "Approve")).to_be_in_viewport(ratio=1, timeout=90_000)
+    expect(page.locator(".reminder")).to_contain_text("language: Dutch")
+
+
 def test_the_buttons_for_one_call_do_not_turn_to_all_when_a_colleague_decides_it(lab, address, pages):
     start(lab, *map(edition, LANGUAGES))
     requests(lab, 3)

@@ -10,12 +10,16 @@ const WHOLE = 0.98; // of a row; rounding may cut off a part of a pixel
 /** Keeps a card's buttons below the arguments of its first call. Returns whether those are wholly in sight. */
 export function useCallInSight(card: RefObject<HTMLElement>, id: string | undefined): boolean {
   const [isInSight, setInSight] = useState(true);
+  const [isCovered, setCovered] = useState(false);
   const size = useSize(card);
   useLayoutEffect(() => {
     const frame = card.current;
     const call = id && frame?.querySelector(FIRST_CALL);
     const end = frame && call ? call.getBoundingClientRect().bottom - frame.getBoundingClientRect().top : 0;
     frame?.style.setProperty("--first-call", `${Math.ceil(end)}px`);
+    // In the dock, the buttons lie over the end of a long call.
+    const room = frame?.closest(".slot")?.clientHeight ?? Infinity;
+    setCovered(end + (frame?.querySelector(":scope > footer")?.clientHeight ?? 0) > room);
   }, [size, id]);
   useEffect(() => {
     const call = id && card.current?.querySelector(FIRST_CALL);
@@ -26,5 +30,5 @@ export function useCallInSight(card: RefObject<HTMLElement>, id: string | undefi
     sight.observe(call);
     return () => sight.disconnect();
   }, [id]);
-  return isInSight;
+  return isInSight && !isCovered;
 }

@@ -32,8 +32,8 @@ export function useDecisionList(waiting: Decision[]) {
     isOver: false,
     hasActed: false,
     wantsFocus: false,
-    height: 0,
   }).current;
+  const place = usePlace(frame);
   const find = (key: string) => waiting.find((decision) => decision.key === key);
   // The page is still that of the last drawing, so this is what the viewer is about to click.
   const isPointed = Boolean(frame.current?.matches(":hover"));
@@ -46,40 +46,44 @@ export function useDecisionList(waiting: Decision[]) {
   const arrivals = waiting.filter(({ key }) => !state.listed.some((old) => old.key === key));
   const isChanged = arrivals.length > 0 || state.listed.some(({ key }) => !find(key));
   const isHeld = state.isOver || (Boolean(state.openKey) && (isPointed || isTyping(frame.current)));
-  if (!isHeld) state.height = 0;
-  else if (isChanged) state.height ||= frame.current?.getBoundingClientRect().height ?? 0;
+  if (!isHeld) place.release();
+  else if (isChanged) place.hold();
   // New lines take their room from the top of the open card, so its buttons stay where they are.
   state.listed = isHeld ? [...arrivals, ...state.listed.map((old) => find(old.key) ?? old)] : waiting;
   state.openKey ||= waiting[0]?.key ?? "";
   state.drawnKeys = new Set([...state.drawnKeys, state.openKey].filter(find));
   if (state.isOver) state.drawnKeys.delete(state.openKey);
 
-  const { hold, release } = usePlace(frame);
   /** Without a key, it opens the most urgent one. */
   const open = (key = "", wantsFocus = true) => {
-    release();
-    Object.assign(state, { openKey: key, listed: waiting, isOver: false, hasActed: false, wantsFocus, height: 0 });
+    place.release();
+    Object.assign(state, { openKey: key, listed: waiting, isOver: false, hasActed: false, wantsFocus });
     redraw(undefined);
   };
-  return { frame, state, waiting, find, open, hold, release, redraw: () => redraw(undefined) };
+  return { frame, state, waiting, find, open, ...place, redraw: () => redraw(undefined) };
 }
 
-/** While the list holds its place, the graph above it does not push it down, and a card that shrinks leaves a gap. */
+/** Returns the boxes whose heights decide where the open card's buttons are: what is above the dock, and the dock's body. */
+function boxesAround(list: HTMLElement | null): HTMLElement[] {
+  const above = list?.closest(".stage")?.querySelector<HTMLElement>(":scope > :not(.dock, [hidden])");
+  return above && list?.parentElement ? [above, list.parentElement] : [];
+}
+
+/** While the list holds its place, a graph that grows does not push it down, and a card that shrinks leaves a gap. */
 function usePlace(frame: RefObject<HTMLElement>) {
-  const undo = useRef<() => void>();
-  const release = () => {
-    undo.current?.();
-    undo.current = undefined;
-  };
+  const held = useRef<HTMLElement[]>([]);
   const hold = () => {
-    const list = frame.current;
-    const above = list?.closest(".stage")?.querySelector<HTMLElement>(":scope > :not(.dock, [hidden])");
-    if (!list || !above || undo.current) return;
-    list.style.minHeight = `${list.getBoundingClientRect().height}px`;
-    above.style.flex = `0 1 ${above.getBoundingClientRect().height}px`;
-    undo.current = () => (list.style.minHeight = above.style.flex = "");
+    held.current = boxesAround(frame.current);
+    const heights = held.current.map((box) => box.getBoundingClientRect().height);
+    held.current.forEach((box, k) => (box.style.flex ||= `0 1 ${heights[k]}px`));
   };
-  return { hold, release };
+  return {
+    hold,
+    holdOnce: () => void (held.current.length || hold()),
+    /** What the viewer unfolds in a card may take more room. */
+    letGrow: () => held.current[1]?.style.removeProperty("flex"),
+    release: () => held.current.splice(0).forEach((box) => box.style.removeProperty("flex")),
+  };
 }
 
 function isTyping(frame: HTMLElement | null): boolean {
@@ -157,8 +161,8 @@ export function DecisionList({ list, acts, isFolded, hasKeys, onOpen, outcomeOf 
       class="decision-list"
       aria-label="Open decisions"
       ref={frame}
-      style={{ height: state.height || "" }}
-      onPointerMove={({ pointerType }) => pointerType !== "touch" && list.hold()}
+      onClick={({ target }) => (target as Element).matches(".link") && list.letGrow()}
+      onPointerMove={({ pointerType }) => pointerType !== "touch" && list.holdOnce()}
       onPointerLeave={onPointerLeave}
       onKeyDown={onKeyDown}
     >
