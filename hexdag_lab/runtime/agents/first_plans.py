@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from math import inf
 
-from hexdag_lab.core.machine.proposals.apply_proposal import missing_votes
+from hexdag_lab.core.machine.proposals import apply_proposal
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import ProposalState
 
@@ -54,4 +54,4 @@ def _is_early(state: RunState, turn_id: int, agent: str) -> bool:
         return True
     # The cell's nodes may be put to a vote. People may take days for theirs, so only the agents are awaited.
     edits = (proposal for proposal in state.open_proposals() if proposal.follows)
-    return any(edit.state is not ProposalState.OPEN or missing_votes(edit) for edit in edits)
+    return any(edit.state is not ProposalState.OPEN or apply_proposal.missing_votes(edit) for edit in edits)
