@@ -15,7 +15,7 @@ from tests.tools.desk import ME, lines, request, result, start, until
 # The recipes leave their clients open, as the manuals do.
 pytestmark = pytest.mark.filterwarnings("ignore::ResourceWarning")
 
-PAGE = (Path(__file__).parents[2] / "docs" / "goals.md").read_text("utf-8")
+PAGE = (Path(__file__).parents[2] / "docs" / "goal-reference.md").read_text("utf-8")
 START = re.findall(r"(?s)```python shown: the start of each recipe\n(.*?)```", PAGE)[0]
 RECIPES = dict(re.findall(r"(?ms)^### ([^\n]+)\n\n```python shown: a recipe\n(.*?)^```", PAGE))
 MODULES = {
