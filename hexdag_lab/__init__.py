@@ -273,7 +273,7 @@ import_module(".core.base.typed", __name__).find_kinds_with(
 
 
 def load_ipython_extension(shell: Any) -> None:
-    """`%load_ext hexdag_lab`: the magics %%node, %lab and %%propose. `check` then reuses the cells' answers."""
+    """`%load_ext hexdag_lab`: `hx`, and the magics %%ask, %%node, %lab and %%propose. `check` then reuses answers."""
     _load(".views.notebook.magics", __name__).register(shell)
 
 
