@@ -95,6 +95,7 @@ def test_a_table_has_its_heads_and_its_index(value, rows):
 def test_a_table_of_polars_looks_like_one_of_pandas():
     polars = pytest.importorskip("polars")
     assert table_of(polars.DataFrame(SALES.to_dict("list"))) == table_of(SALES)
+    assert table_of(polars.DataFrame({"sizes": [[1, 2]]})) == [["sizes"], ["[1, 2]"]]
 
 
 def test_the_preview_of_a_table_looks_like_the_table():

@@ -48,7 +48,7 @@ def grid_of(value: Any) -> Grid | None:
         return _of_pandas(value)
     if library == "polars" and kind in ("DataFrame", "Series"):
         frame = value.to_frame() if kind == "Series" else value
-        return Grid([], (GridColumn(column.name, column) for column in frame.iter_columns()), *frame.shape)
+        return Grid([], (GridColumn(column.name, _polars_cells(column)) for column in frame.iter_columns()), *frame.shape)
     if library == "numpy" and kind == "ndarray" and value.ndim in (1, 2):
         matrix = value[:, None] if value.ndim == 1 else value
         return Grid([], (GridColumn("", column) for column in matrix.T), *matrix.shape)
@@ -57,6 +57,11 @@ def grid_of(value: Any) -> Grid | None:
     if isinstance(value, list | tuple) and value:
         return _of_rows(value, [])
     return None
+
+
+def _polars_cells(column: Any) -> Iterator[Any]:
+    """In a column of lists, each cell would be a Series."""
+    return (cell.to_list() if _library(cell) == "polars" else cell for cell in column)
 
 
 def _library(value: Any) -> str:

@@ -123,9 +123,8 @@ def export_cell(cell: Any, name: str) -> Any:
     if is_missing(cell):
         return None
     if is_number(cell):
-        if isinstance(cell, Decimal) or _is_integer(cell):
-            return cell
-        return float(str(cell))  # a float32 of 0.1 stays 0.1
+        is_short_float = type(cell).__name__ in ("float16", "float32")  # as a Python float, its 0.1 would grow digits
+        return float(str(cell)) if is_short_float else cell
     if isinstance(cell, dict | list | tuple):
         text = shown_text(cell, name, is_secret=looks_secret)
     else:

@@ -15,7 +15,6 @@ from hexdag_lab.views.model.finding_data import NodeFinding, ResultPart, ResultT
 
 _DIM = 'style="opacity:0.75;font-size:12px"'
 _BANNER = 'style="border-left:3px solid #d99a00;padding:2px 10px;margin:6px 0"'
-_NO_MATH = "tex2jax_ignore mathjax_ignore"  #: or a notebook would set "$5 and $6" as a formula
 _BESIDE = 'style="display:inline-block;vertical-align:top;max-width:100%;margin-right:24px"'
 MAX_UNBROKEN = 24  #: characters of a cell that stays on one line
 _CODE = 'style="white-space:pre-wrap;overflow-wrap:anywhere"'
@@ -42,7 +41,7 @@ def finding_html(finding: NodeFinding) -> str:
     if reviews := finding["reviews"]:
         entries = [f"<p><b>{escape(r['voter'])}</b> {r['verdict']}</p>{words_html(r['reason'])}" for r in reviews]
         blocks.append(_fold(counted(len(reviews), "review"), "".join(entries)))
-    return f'<div class="hx-finding {_NO_MATH}">{"".join(blocks)}</div>'
+    return f'<div class="hx-finding">{"".join(blocks)}</div>'
 
 
 def words_html(markdown: str) -> str:
