@@ -219,12 +219,6 @@ def finished(lab, function, **options):
     return run
 
 
-@pytest.fixture
-def lab():
-    with hx.Lab(pool="inline", store="memory://") as opened:
-        yield opened
-
-
 @pytest.mark.parametrize(("function", "shown"), [(records, 200), (frame, 10)])
 def test_the_file_of_a_long_table_has_all_its_rows(lab, function, shown):
     run = finished(lab, function)

@@ -48,7 +48,9 @@ def grid_of(value: Any) -> Grid | None:
         return _of_pandas(value)
     if library == "polars" and kind in ("DataFrame", "Series"):
         frame = value.to_frame() if kind == "Series" else value
-        return Grid([], (GridColumn(column.name, _polars_cells(column)) for column in frame.iter_columns()), *frame.shape)
+        return Grid(
+            [], (GridColumn(column.name, _polars_cells(column)) for column in frame.iter_columns()), *frame.shape
+        )
     if library == "numpy" and kind == "ndarray" and value.ndim in (1, 2):
         matrix = value[:, None] if value.ndim == 1 else value
         return Grid([], (GridColumn("", column) for column in matrix.T), *matrix.shape)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from hexdag_lab.core.base.errors import HexdagError, NotAllowed, NotFinished
+from hexdag_lab.core.dag.code.source.text_nodes import is_text
 from hexdag_lab.core.dag.tasks import is_task
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.run import NodeRecord, Tried
@@ -69,6 +70,8 @@ def _may_have_agents_code(state: RunState, node: str) -> bool:
     lineage = {node, *state.dag.above(node)}
     answers = [state.dag.nodes[name].answer for name in lineage]
     if any(answer is not None and answer.sandbox is None for answer in answers):
+        return True
+    if any(is_text(state.dag.nodes[name]) for name in lineage):  # a fork has no record of who proposed that text
         return True
     for version in state.versions[1:]:
         proposal, seat = state.proposals.get(version.proposal or ""), state.seats.get(version.by)
