@@ -604,7 +604,6 @@ class ShownParts(TypedDict, total=False):
     decisions: list[dict[str, Any]]
     node: dict[str, Any] | None
     more: dict[str, Any]
-    finding: NodeFinding | None  # of the one node that a screen is about
     discussion: DiscussionData | None
     final_results: list[dict[str, Any]]
     findings: FindingsPage | None
