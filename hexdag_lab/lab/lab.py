@@ -404,8 +404,9 @@ class Lab:
         Args:
             run_id: The run's name. Defaults to the name of the notebook.
             **start: Arguments of `Lab.start`. `inputs` replace those of an earlier session; `schedule`, `policy`,
-                `budget`, `goal` and `done_when` only apply to a new run, and an existing one warns if they differ. Its
-                owner can change `tool_policy` among those under which one person decides.
+                `budget`, `goal` and `done_when` only apply to a new run, or to one that `%%ask` has started. Any
+                other warns if they differ. Its owner can change `tool_policy` among those under which one person
+                decides.
 
         Raises:
             Refused: Outside of a notebook, or if another run follows it and has called an action. Also if the run

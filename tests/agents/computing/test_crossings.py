@@ -15,12 +15,6 @@ from .voters import ask, results_of, total_times, voter, waiting_for
 pytestmark = [*COMPUTES, pytest.mark.slow]
 
 
-@pytest.fixture
-def lab():
-    with hx.Lab(pool="inline", store="memory://", owner="dana") as lab:
-        yield lab
-
-
 @hx.node(params={"first": 1})
 def sales(first):
     return sales_of(first, 2, 3)

@@ -14,10 +14,9 @@ SCALED = "def answer(sales):\n    return int(sales['units'].sum()) * int(open('f
 
 
 @pytest.fixture
-def lab(tmp_path, monkeypatch):
+def lab_options(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    with hx.Lab(pool="inline", store="memory://") as lab:
-        yield lab
+    return {}
 
 
 def watched_paths(run):
