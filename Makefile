@@ -156,7 +156,7 @@ soak: install ## people and agents at work while things break: MINUTES=60 STORE=
 test-stalled: install ## the tests while event loops stall; SEED=… repeats a run
 	$(BIN)/python tests/stalls.py "$(SEED)" $(PYTEST) logical -m "not slow" $(ARGS)
 
-local-llm: local-models ## agents and the README's queue with real models; ARGS="-k readme" runs only the queue
+local-llm: local-models ## agents and the manual's queue with real models; ARGS="-k desk_laws" runs only the queue
 	$(BIN)/python -m pytest $(call DURATIONS) -m local_llm $(call tests-with,mark\.local_llm) $(ARGS)
 
 local-models: install ## only download those two small models (3.7 GB), and write them into .venv

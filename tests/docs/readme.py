@@ -1,4 +1,4 @@
-"""The README's examples, and the scripted model that they call."""
+"""The examples of the README and of the page on queues, and the scripted models that they call."""
 
 from __future__ import annotations
 
@@ -11,7 +11,10 @@ from tests.docs.programs import NOTEBOOK, run
 
 ROOT = Path(__file__).parents[2]
 README = (ROOT / "README.md").read_text("utf-8")
-TEAM, APPROVE_PLAN, DESK, APPROVE_CALLS = re.findall(r"(?ms)^```python[^\n]*\n(.*?)^```", README)
+REAL_DESK = (ROOT / "docs/queues.md").read_text("utf-8").partition("## Try it with a real agent")[2].partition("\n## ")[0]
+BLOCK = re.compile(r"(?ms)^```python[^\n]*\n(.*?)^```")
+ANALYSTS, QUESTION, TEAM, APPROVE_PLAN = BLOCK.findall(README)
+DESK, APPROVE_CALLS = BLOCK.findall(REAL_DESK)
 
 
 def desk_clerk(prompt):

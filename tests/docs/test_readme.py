@@ -6,12 +6,17 @@ import re
 
 import pytest
 
+from hexdag_lab.testing.endpoint import in_turn
+from tests.agents.computing.kit import APPROVE, COMPUTES, python
 from tests.docs import research_picture
 from tests.docs.readme import (
+    ANALYSTS,
     APPROVE_CALLS,
     APPROVE_PLAN,
     DESK,
+    QUESTION,
     README,
+    REAL_DESK,
     ROOT,
     TEAM,
     desk_clerk,
@@ -28,7 +33,7 @@ def test_the_first_screen_has_the_promise_and_the_commands_to_install_run_and_te
         "LLM",
         "prompt",
         "Jupyter",
-        "workbench",
+        "multi-agent workbench",
         "waves",
         "version diffs",
         "Dask",
@@ -40,13 +45,26 @@ def test_the_first_screen_has_the_promise_and_the_commands_to_install_run_and_te
     assert [word for word in wanted if word not in first_screen] == []
 
 
-def test_the_one_picture_shows_a_team_at_work():
-    assert re.findall(r"!\[.*\]\((.*)\)", README) == ["docs/images/team.png"]
+def test_the_pictures_show_a_team_at_work_and_an_answer():
+    assert re.findall(r"!\[.*\]\((.*)\)", README) == ["docs/images/team.png", "docs/images/ask.png"]
 
 
-@pytest.mark.parametrize("example", [TEAM, DESK], ids=["team", "desk"])
+@pytest.mark.parametrize("example", [ANALYSTS, TEAM, DESK], ids=["question", "team", "desk"])
 def test_an_example_has_about_fifteen_lines(example):
     assert len([line for line in example.splitlines() if line]) <= 17
+
+
+@pytest.mark.dask
+class TestTheQuestion:
+    pytestmark = COMPUTES
+
+    def test_it_gets_a_reviewed_answer_which_a_restart_does_not_pay_for_again(self, tmp_path, monkeypatch):
+        code = "def differences(wines):\n    return wines.groupby('target').size().tolist()\n"
+        cells = [ANALYSTS, QUESTION, "print(differences.result(), differences.explanation())", "lab.close()"]
+        with model(in_turn(python(code), "They differ in number.", APPROVE), monkeypatch) as endpoint:
+            sessions = [printed_by(cells, tmp_path) for _ in range(2)]
+        assert all("[59, 71, 48] They differ in number." in printed for printed in sessions)
+        assert len(endpoint.asked) == 3
 
 
 @pytest.mark.slow
@@ -58,7 +76,7 @@ def test_both_examples_run_twice_and_after_a_restart_and_each_refund_is_paid_onc
     twice = [TEAM, "waiting = run.wait_for_inbox()", TEAM, APPROVE_PLAN]
     twice += [desk, "waiting = desk.wait_for_inbox()", desk, APPROVE_CALLS, desk, APPROVE_CALLS]
     state = "print(len(desk.versions), len(desk.inbox()), 'planner' in desk.agents)"
-    dry_run = re.search(r"`(lab.start\(.*dry_run=True\))`", README)[1]
+    dry_run = re.search(r"`(lab.start\(.*dry_run=True\))`", REAL_DESK)[1]
     edited = [
         f"draft = {dry_run}; draft.wait(); print(len(draft.planned_actions), 'planned')",
         desk.replace("Refund orders", "Refund no orders"),

@@ -1,7 +1,7 @@
-"""The README's queue goes through approvals and a tested change, and keeps its laws whatever the model answers.
+"""The queue of docs/queues.md goes through approvals and a tested change, and keeps its laws whatever the model answers.
 
 `make local-llm` runs this with SmolLM2 1.7B, which is too weak for any claim about its decisions. The other targets
-run it with a script, so that an edit of the README cannot break it unnoticed.
+run it with a script, so that an edit of the page cannot break it unnoticed.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from tests.agents import local_model
 from tests.agents.local_model import TOOL_MODEL
 from tests.docs.readme import APPROVE_CALLS, desk_clerk, desk_with_ledger, model, printed_by
 
-LIMIT = 50  #: dollars, as in the README's `approve=`
+LIMIT = 50  #: dollars, as in the manual's `approve=`
 REASON = "We repair tables."
 OLD_PROMPT = "Refund orders that arrived broken."
 NEW_PROMPT = "Refund orders that arrived broken. Be brief."
@@ -60,7 +60,7 @@ for call in calls[1:2]:
     call.vote(lab.owner.id, "reject", reason={REASON!r})
 """
 VOTE, WAIT = APPROVE_CALLS.rstrip().rsplit("\n", 1)
-#: the README's cell, repeated because a model may ask again after any answer
+#: the manual's cell, repeated because a model may ask again after any answer
 APPROVE_THE_REST = f"""
 while calls := waiting_calls():
     approved += [call.step.arguments for call in calls]
@@ -103,7 +103,7 @@ class Kernel(NamedTuple):
 
 
 class Journey(NamedTuple):
-    """Three kernels in one folder. Each runs the README's cell again, the last two with a new prompt."""
+    """Three kernels in one folder. Each runs the manual's cell again, the last two with a new prompt."""
 
     first: Kernel
     tested: Kernel
