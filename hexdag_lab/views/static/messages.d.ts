@@ -8,9 +8,12 @@ export type ToServer =
   | BoardRequest
   | ExperimentRequest
   | CellRequest
+  | QuestionRequest
   | HistoryRequest
+  | ReportRequest
   | ConversationRequest
   | DecidedCallsRequest
+  | TableFileRequest
   | ByeMessage
   | DoVote
   | DoVoteAll
@@ -94,6 +97,7 @@ export interface GoMessage {
    */
   calls?: [string, number, string, boolean];
   conversation?: ConversationAsked;
+  findings?: FindingsQuery | null;
   pane?: string;
   search?: string;
   past?: number | null;
@@ -138,7 +142,7 @@ export interface ItemQuery {
  * Attributes:
  *     run: Empty for the run of the screen.
  *     item: A position, or a key as text.
- *     call: The id of a proposed tool call, in place of the run, the node and the item.
+ *     call: The id of a proposed tool call or answer, in place of the run, the node and the item.
  *     version: An earlier one, for an item that has not run since.
  *     trial: The id of a rewind, to be shown beside the run's conversation.
  *     test: A proposal, in whose test `item` is a case. `pair` chooses one of its runs on each side.
@@ -158,6 +162,18 @@ export interface ConversationAsked {
   lanes_only?: boolean;
   pages?: number;
   whole?: string[];
+}
+/**
+ * What the reader has opened. It names nodes and not groups, because a new version may regroup the tasks.
+ */
+export interface FindingsQuery {
+  pages?: number;
+  open?: string[];
+  unfolded?: {
+    [k: string]: number;
+  };
+  decisions?: number;
+  search?: string;
 }
 /**
  * A board is new or has missed a message, and needs its whole study. In a workbench it names the study.
@@ -192,6 +208,23 @@ export interface CellRequest {
   cells?: string[];
 }
 /**
+ * A button of a question's cell. "take" has the notebook's `cells`, or none if the page cannot reach them.
+ */
+export interface QuestionRequest {
+  t: "question";
+  n: number;
+  ask: "tries" | "spend" | "take";
+  cells?: EditorCell[];
+}
+/**
+ * A code cell as it is in the editor. `position` counts all cells, from 1.
+ */
+export interface EditorCell {
+  text: string;
+  position: number;
+  is_own: boolean;
+}
+/**
  * A history shows the diff of a version, or its viewer restores or accepts one.
  *
  * `base` defaults to the version before. Against 0, all code is new.
@@ -204,6 +237,13 @@ export interface HistoryRequest {
   version: number;
   base?: number;
   cells?: string[];
+}
+/**
+ * Asks for the open run's report, as this viewer may see it. The file is the text of an `ok` answer.
+ */
+export interface ReportRequest {
+  t: "report";
+  n: number;
 }
 /**
  * Open a conversation under a `key` of the page, or ask for more of it. Null closes it.
@@ -221,6 +261,25 @@ export interface DecidedCallsRequest {
   n: number;
   run: string;
   first: number;
+}
+/**
+ * Ask for the whole of a table in a finding.
+ */
+export interface TableFileRequest {
+  t: "table_file";
+  n: number;
+  address: TableAddress;
+}
+/**
+ * Names a table in the result of a node, or of a proposed answer.
+ */
+export interface TableAddress {
+  run: string;
+  node: string;
+  proposal: string;
+  fence: number;
+  name: string;
+  number: number;
 }
 /**
  * A screen is gone, for example because its cell ran again.
@@ -788,6 +847,15 @@ export interface ShownParts {
   final_results?: {
     [k: string]: unknown;
   }[];
+  findings?: FindingsPage | null;
+  findings_rows?: {
+    [k: string]: FindingsRow | null;
+  };
+  open_findings?: {
+    [k: string]: NodeFinding | null;
+  };
+  findings_decisions?: ListedDecisions;
+  findings_search?: FindingsSearch;
   item_table?: ItemTablePage | null;
   opened_item?: OpenedItem | null;
   items_csv?: ItemsCsv | null;
@@ -819,6 +887,7 @@ export interface ShownParts {
   review?: ReviewData;
   studies?: StudiesData;
   study_cell?: StudyCellData;
+  question_cell?: QuestionCellData | null;
   file_history?: FileHistoryData;
   file_waves?: FileWavesData;
   file_page?: FilePageData;
@@ -834,7 +903,7 @@ export interface MemberData {
   since: number | null;
 }
 /**
- * What the form *Add a step* offers. `takers` are the agents that take tasks, each with what it does.
+ * What the form *Add a node* offers. `takers` are the agents that take tasks, each with what it does.
  */
 export interface StepChoices {
   operations: OperationData[];
@@ -908,6 +977,151 @@ export interface GraphPicture {
   links: [number, number, number][];
   letters: [number, string][];
   clashes: BoxHead[];
+}
+/**
+ * The order of the rows. It does not change with a task's progress.
+ */
+export interface FindingsPage {
+  final: string[];
+  groups: ListedTasks[];
+  more: number;
+}
+/**
+ * A task, or a group with those of its tasks that are listed. A group's line has the key "group " + `first`.
+ */
+export interface ListedTasks {
+  first: string;
+  size: number;
+  nodes: string[];
+}
+/**
+ * The `FindingLine` of a task, or the like for a group.
+ */
+export interface FindingsRow {
+  title: string;
+  agent: string;
+  state: "waiting" | "working" | "proposed" | "done" | "failed" | "skipped";
+  text: string;
+  mark?: string;
+  began?: number;
+  awaits_decision?: boolean;
+}
+/**
+ * A whole finding.
+ */
+export interface NodeFinding {
+  node: string;
+  title: string;
+  agent: string;
+  state: "waiting" | "working" | "proposed" | "done" | "failed" | "skipped";
+  text: string;
+  mark: string;
+  run: string;
+  question: string;
+  words: string;
+  result: ResultPart[];
+  code: string;
+  byline: string[];
+  is_checked: boolean;
+  remarks: string[];
+  reviews: FindingReview[];
+  sent_back: number;
+  tries: number;
+  steps: number;
+  cost: string;
+  version: number;
+  proposal: string;
+  began: number | null;
+  stale_words: StaleWords | null;
+  error: string;
+  repair: string;
+  takes_notes: boolean;
+  is_hidden: boolean;
+}
+/**
+ * A text, a number, a table or a picture. A result is a list of them. A "remark" is the lab's own sentence.
+ */
+export interface ResultPart {
+  kind: "markdown" | "text" | "number" | "table" | "picture" | "chart" | "remark";
+  name: string;
+  text: string;
+  has_heading?: false;
+  table?: ResultTable;
+  address?: TableAddress;
+  picture?: string;
+  chart?: unknown;
+  change?: string;
+  earlier?: string;
+}
+/**
+ * The beginning of a table, with its cells as people read them.
+ */
+export interface ResultTable {
+  heads: string[];
+  labels: number;
+  numeric: boolean[];
+  rows: string[][];
+  is_cut: boolean;
+  csv?: string;
+  was?: [number, number, string][];
+  new_rows?: number[];
+}
+/**
+ * A ballot on an answer.
+ */
+export interface FindingReview {
+  voter: string;
+  verdict: string;
+  reason: string;
+  is_yes: boolean;
+}
+/**
+ * Says that the words were not written for the present result.
+ */
+export interface StaleWords {
+  headline: string;
+  change: string;
+  earlier: ResultPart[];
+  note: string;
+}
+export interface ListedDecisions {
+  total: number;
+  noes: number;
+  listed: PersonDecision[];
+}
+/**
+ * A person's vote, in the parts of a sentence: marie rejected `publish` in Edition Dutch: "Old prices".
+ */
+export interface PersonDecision {
+  proposal: string;
+  at: number;
+  by: string;
+  verb: string;
+  is_no: boolean;
+  tool: string;
+  subject: string;
+  reason: string;
+}
+/**
+ * The hits so far for `text`.
+ */
+export interface FindingsSearch {
+  text: string;
+  results: number;
+  found: number;
+  hits: SearchHit[];
+  partly: number;
+  is_done: boolean;
+}
+export interface SearchHit {
+  node: string;
+  title: string;
+  agent: string;
+  /**
+   * @minItems 3
+   * @maxItems 3
+   */
+  snippet: [string, string, string];
 }
 /**
  * `total` counts the items that match the query. `states` and `tools` count all items.
@@ -1461,6 +1675,8 @@ export interface WordedStepData {
   doc: string;
   settings: SettingData[];
   has_code: boolean;
+  agent?: string;
+  title?: string;
 }
 /**
  * A parameter, an input or an option of a step, or the text of a task or a note.
@@ -1592,10 +1808,8 @@ export interface CardData {
   test?: CaseReport | null;
   offers?: OfferData[];
   trial?: TriedData | null;
-  answer?: AnswerData;
-  answer_result?: {
-    [k: string]: unknown;
-  };
+  answer?: AnswerFacts;
+  finding?: NodeFinding;
   fix?: FixData | null;
   calls?: ToolCallsData;
   live?: boolean;
@@ -1947,14 +2161,25 @@ export interface TriedData {
   items: ChangedItems[];
 }
 /**
- * The answer of an agent that computes. `stale` is the mark of words that no longer fit, or empty.
+ * What the card of an answer has beside its finding. A decided card in a list has only this.
  */
-export interface AnswerData {
+export interface AnswerFacts {
+  node: string;
+  agent: string;
   question: string;
   words: string;
-  code: string;
-  stale: string;
-  remarks: string[];
+  number: number;
+  place: string;
+  since: string;
+  code: string[];
+  is_sandboxed: boolean;
+  earlier_words: string;
+  inputs: string;
+  read_it: string;
+  why_asked: string;
+  notes: string[];
+  caveat: string;
+  outcome: string;
 }
 /**
  * What a fix has in place of evidence: both scores, which are empty if one is missing, what it removes, and
@@ -1968,16 +2193,18 @@ export interface FixData {
   remaining: FindingData[];
 }
 /**
- * The calls that one node makes of one tool. `key` stays while they come and go, and `more` have no row yet.
+ * The calls of one tool that share a card. `key` stays while they come and go, and `more` have no row yet.
  *
- * `reworded` has the ids of those that the viewer can settle with one "it was done". `caller` names the node
- * and the `speakers` that ask.
+ * `reworded` has the ids of those that the viewer can settle with one "it was done". `caller` names the nodes
+ * and the `speakers` that ask, and `wants` is its verb. `node` is that of the first call.
  */
 export interface ToolCallsData {
   key: string;
   node: string;
   speakers: string[];
   caller: string;
+  wants: string;
+  needs: string;
   tool: string;
   rows: ToolCallRow[];
   more: number;
@@ -1988,6 +2215,7 @@ export interface ToolCallsData {
  * A call that is put to the vote.
  *
  * Attributes:
+ *     title: That of its task, or else the name of its node.
  *     speaker: The name of the agent that asks; empty if none is known.
  *     why_person: Why only people decide it, if the policy would not say so.
  *     done_before: If it differs from what was done, the actions that have run before it.
@@ -2011,6 +2239,8 @@ export interface ToolCallRow {
   arguments: ArgumentData[] | null;
   injected: FieldData[];
   at: number;
+  node: string;
+  title: string;
   speaker: string;
   why_person: string;
   done_before: string[];
@@ -2310,6 +2540,30 @@ export interface SavedPicture {
   css_class: string;
   html: string;
   text: string;
+}
+export interface QuestionCellData {
+  finding: NodeFinding;
+  doing: string;
+  waits: string;
+  step: ShownStep | null;
+  tries?: ShownStep[];
+  note_risks: string[];
+  obstacle: "" | "spending" | "pause";
+  picture?: SavedPicture;
+}
+/**
+ * A try, or another call of a tool.
+ */
+export interface ShownStep {
+  title: string;
+  number: number;
+  about: string;
+  code: string;
+  arguments: [string, string][];
+  output: string;
+  value: string;
+  error: string;
+  plots: string[];
 }
 /**
  * All versions of a file, the oldest first.
@@ -2736,7 +2990,9 @@ export interface TurnData {
   waited: number;
   cost: number | null;
   changes?: [string, string, string][];
-  code?: string;
+  passes_on?: [string, string, string, string][];
+  tried?: ShownStep;
+  readable?: string;
   injected?: FieldData[];
   done_at?: number;
   rewind?: "afresh" | "edit";
@@ -2756,7 +3012,7 @@ export interface DoneMessage {
   text: string;
   ok?: boolean;
   edits?: CellEdit[];
-  answer?: DiffData | RestoredData | DecidedCallsData;
+  answer?: DiffData | RestoredData | DecidedCallsData | TakenCode | TableFile;
 }
 /**
  * What a restore has done, and what is outdated now.
@@ -2773,6 +3029,17 @@ export interface DecidedCallsData {
   size: number;
   total: number;
   calls: [string, ToolCallsData][];
+}
+/**
+ * The answer to "take".
+ */
+export interface TakenCode {
+  code: string;
+  edits: CellEdit[];
+  remarks: string[];
+}
+export interface TableFile {
+  csv: string;
 }
 /**
  * A screen is gone. If the widget has another one, that one says hello.
