@@ -24,7 +24,7 @@ from PIL import Image
 from playwright.sync_api import Browser, Page, sync_playwright
 
 import hexdag_lab as hx
-from docs.scripts import scene_cells
+from docs.scripts import finding_scenes, scene_cells
 from docs.scripts.health_scene import two_weeks
 from hexdag_lab.demo.project import new_notebook
 from hexdag_lab.testing.endpoint import Script, ScriptedEndpoint
@@ -127,6 +127,7 @@ def main() -> None:
     scenes = {"check": shoot_check, "cell": shoot_one_cell, "team": shoot_team, "compare": shoot_versions}
     scenes |= {"calls": shoot_calls, "prompt": shoot_prompt, "research": shoot_research, "approval": shoot_approval}
     scenes |= {"planner": shoot_planner, "queue": shoot_queue, "lanes": shoot_lanes, "health": shoot_health}
+    scenes |= {"ask": shoot_question, "findings": shoot_findings}
     if unknown := set(sys.argv[1:]) - scenes.keys():
         sys.exit(f"there is no scene {min(unknown)}; choose from {', '.join(scenes)}")
     draw_difference()
@@ -215,6 +216,31 @@ def dashboard(cell: str) -> Iterator[str]:
     """Serve the lab that a cell opens, and yield the owner's address."""
     with run_cell(cell)["lab"] as lab, closing(Serving(lab, {"t": "dana"})) as serving:
         yield f"{serving.address}?token=t"
+
+
+def shoot_question(browser: Browser) -> None:
+    """An answer below its question, after the reviewer has sent it back once. The answers are scripted."""
+    of_demo = new_notebook().resolve()
+    notebook = of_demo.rename(of_demo.with_name("revenue.ipynb"))
+    content = v4.reads(notebook.read_text("utf-8"))
+    content.cells = [v4.new_code_cell(cell) for cell in (finding_scenes.TEAM, finding_scenes.QUESTION, "lab.owner.id")]
+    notebook.write_text(v4.writes(content), "utf-8")
+    sales, returns = finding_scenes.make_tables()
+    sales.to_csv(notebook.with_name("sales.csv"), index=False)
+    returns.to_csv(notebook.with_name("returns.csv"), index=False)
+    with scripted_model(finding_scenes.script(sales, returns)), jupyterlab(browser, notebook) as page:
+        page.get_by_role("button", name="Take the code").wait_for()
+        page.locator(".jp-InputPrompt").first.click()  # takes the frame off the cell below
+        fit_window_to_cell(page, ".hx-result")
+        shoot(page, "ask")
+
+
+def shoot_findings(browser: Browser) -> None:
+    """A team has finished a catalogue, of which Marie has held back one edition."""
+    with dashboard(finding_scenes.CATALOGUE) as address:
+        page = open_page(browser, f"{address}&page=Run&run=catalogue", width=1100, height=660)
+        page.get_by_text("Two prices are last").wait_for()
+        shoot(page, "findings")
 
 
 def shoot_research(browser: Browser) -> None:
