@@ -1,4 +1,4 @@
-"""The queue of docs/queues.md goes through approvals and a tested change, and keeps its laws whatever the model answers.
+"""The manual's queue goes through approvals and a tested change, and keeps its laws whatever the model answers.
 
 `make local-llm` runs this with SmolLM2 1.7B, which is too weak for any claim about its decisions. The other targets
 run it with a script, so that an edit of the page cannot break it unnoticed.

@@ -6,15 +6,12 @@ import re
 
 import pytest
 
-from hexdag_lab.testing.endpoint import in_turn
-from tests.agents.computing.kit import APPROVE, COMPUTES, python
 from tests.docs import research_picture
 from tests.docs.readme import (
     ANALYSTS,
     APPROVE_CALLS,
     APPROVE_PLAN,
     DESK,
-    QUESTION,
     README,
     REAL_DESK,
     ROOT,
@@ -52,19 +49,6 @@ def test_the_pictures_show_a_team_at_work_and_an_answer():
 @pytest.mark.parametrize("example", [ANALYSTS, TEAM, DESK], ids=["question", "team", "desk"])
 def test_an_example_has_about_fifteen_lines(example):
     assert len([line for line in example.splitlines() if line]) <= 17
-
-
-@pytest.mark.dask
-class TestTheQuestion:
-    pytestmark = COMPUTES
-
-    def test_it_gets_a_reviewed_answer_which_a_restart_does_not_pay_for_again(self, tmp_path, monkeypatch):
-        code = "def differences(wines):\n    return wines.groupby('target').size().tolist()\n"
-        cells = [ANALYSTS, QUESTION, "print(differences.result(), differences.explanation())", "lab.close()"]
-        with model(in_turn(python(code), "They differ in number.", APPROVE), monkeypatch) as endpoint:
-            sessions = [printed_by(cells, tmp_path) for _ in range(2)]
-        assert all("[59, 71, 48] They differ in number." in printed for printed in sessions)
-        assert len(endpoint.asked) == 3
 
 
 @pytest.mark.slow

@@ -64,6 +64,7 @@ QUICK = (
     # The README's programs
     "tests/docs/test_docs.py::test_the_page_runs_as_printed[README.md]",
     "tests/docs/test_readme.py",
+    "tests/docs/test_readme_question.py",
     "tests/docs/test_readme.py::test_both_examples_run_twice",
     # Released programs, the manual's links, and the repository itself
     "tests/docs/test_docs.py",

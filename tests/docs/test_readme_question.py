@@ -1,0 +1,20 @@
+"""The README's question runs as it is printed, with OpenAI's own SDK."""
+
+import pytest
+
+from tests.agents.computing.kit import APPROVE, COMPUTES
+from tests.agents.strict_provider import Say, StrictProvider
+from tests.agents.writers import in_order
+from tests.docs.readme import ANALYSTS, QUESTION, printed_by
+
+pytestmark = [*COMPUTES, pytest.mark.dask]
+CODE = "def differences(wines):\n    return wines.groupby('target').size().tolist()\n"
+
+
+def test_it_gets_a_reviewed_answer_which_a_restart_does_not_pay_for_again(tmp_path):
+    cells = [ANALYSTS, QUESTION, "print(differences.result(), differences.explanation())", "lab.close()"]
+    script = in_order(Say(calls=[("python", {"code": CODE})]), Say("They differ in number."), Say(APPROVE))
+    with StrictProvider(script) as provider:
+        sessions = [printed_by(cells, tmp_path) for _ in range(2)]
+    assert all("[59, 71, 48] They differ in number." in printed for printed in sessions)
+    assert [asked.status for asked in provider.asked] == [200] * 3
