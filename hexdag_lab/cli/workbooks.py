@@ -3,6 +3,9 @@
 Nothing is parsed before it is needed: a million rows take minutes, and a wrong `--key` shows in the first few.
 
 A whole number that its format pads with zeros is read as shown. A row that 0.9 has added without them stays known.
+
+Cells become text, such as `17`, `19.9` and `2027-01-04`. A formula gives its saved result. Formats other than padding
+are ignored, so 15% is `0.15`. A merged cell fills only the group's column.
 """
 
 from __future__ import annotations

@@ -62,6 +62,18 @@ class Queue(Run):
     `Lab.queue` returns one. It has the versions, agents, votes and inbox of a `Run`, and refuses what has no meaning
     for it, such as `fork`.
 
+    As a queue grows:
+
+    - A search, an export, a sort by a value, `to_pandas()`, `actions`, `calls` and the result of a stage take longer,
+      because they read all archived cases.
+    - Failed cases stay whole in the leader's memory. So does a case with a step of unknown outcome, a lost answer of a
+      model, or a vote on a reworded call. Decided requests stay too, compressed.
+    - The steps of a source that acts or asks, and its model calls, stay in memory for every poll.
+    - A screen's list of calls leaves out archived cases; open a case to see its calls. Beyond 10,000 events, *History*
+      and *Story* list only the latest ones, and `events()` has all.
+    - `report` lists the 20 newest cases and the 20 newest failed ones, each with the beginning of its value and of its
+      last result.
+
     Example:
         >>> desk = lab.queue("desk", hx.Dag.of(triage, solve, reply))
         >>> desk.add({"T1": "My lamp arrived broken"})

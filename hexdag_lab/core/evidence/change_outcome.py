@@ -4,6 +4,10 @@ The first cases of the new version are compared with the last ones before it, by
 Each period counts only the first case of each group.
 A case whose end is not known counts as right for "worse" and as wrong for "held". So neither verdict depends on which
 cases end first: failures are quick, and a call that will be rejected waits for days.
+
+The figures go on counting after the verdict, up to the 100th case, until the next change of the code or the tests.
+Changes that release 0.8 has applied have no verdict, and keep the trust that they gave. Those of 0.9 keep its way of
+counting.
 """
 
 from __future__ import annotations

@@ -2,6 +2,13 @@
 
 Whoever changes the code and asks again will see a lucky gain sooner or later, since the test rows stay the same. So the
 folds of the training rows must confirm a gain. Without folds, each further use of the test rows needs a larger one.
+
+For "better", the first comparison needs a 95 % interval on the test rows that excludes zero, and a gain on the folds.
+From the third version on, the folds need such an interval too. In a file without folds, each version halves the risk
+instead: 97.5 %, then 98.75 %, and so on. Each further proposal of a study halves it as well.
+
+"Worse" needs only the interval on the test rows. For either verdict, the predictions must differ in at least six rows
+or groups. An edit of nothing but the model's seed is always "unclear".
 """
 
 from __future__ import annotations

@@ -13,6 +13,12 @@ A finished call is replayed although its data differs in:
 - in a retry or after a crash, a number with a name like `balance` or `total`, the time of day, a folder of `tempfile`
   or the process id, with a warning;
 - likewise any other number, a boolean or a `status`, if another field names the case and is unchanged.
+
+A field that differs from a yes for the second time is marked in `step.changing`, and no longer counts, unless it names
+the case. The call then runs with a warning.
+
+In a queue's case or a dict's item, other data never makes a call new. Elsewhere it does, apart from the differences
+above. So a random id that stands for a new customer belongs inside a tool, where it is recorded.
 """
 
 from __future__ import annotations

@@ -53,6 +53,17 @@ class Models:
     - The price of an Azure deployment or a gateway's alias is known from its first answer on. For such a name, or if
       nodes declare a cost, calls without a token limit go one at a time once 4,096 tokens no longer fit.
 
+    The replay of a response with `background=True` gets the first answer, with the same id, so your code fetches the
+    response from the provider again.
+
+    If a timeout of your own, such as `asyncio.wait_for`, runs out while the lab holds a call for a rate limit:
+
+    - An item that fails of it runs once more without the pace, so your fallback gets the 429 at once. Its finished
+      steps are replayed, and this uses none of its `retries=`.
+    - If your code catches it, the code goes on, and you get a warning.
+    - In a map with `effects=True`, or whose model has asked for tools of which none is marked, the item fails with a
+      warning, because running it again could repeat an effect.
+
     Args:
         prices: Dollars for a million tokens, as (in, out), by the beginning of a model's name. The longest match
             counts. Other models have their public price.

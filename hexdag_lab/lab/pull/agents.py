@@ -1,6 +1,9 @@
 """Merges a person's edit of the statements that make a global agent, such as its `create_agent(…)` and its tools.
 
 A node's source has these statements without their layout, and not as pieces, so `Helpers` cannot compare them.
+
+A queue has no source for an agent that is a plain object, as in the OpenAI Agents SDK. For such an agent, a pull writes
+an edited string, or a number that one of its tools uses. A warning names any other edit.
 """
 
 from __future__ import annotations

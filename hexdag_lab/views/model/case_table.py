@@ -1,4 +1,8 @@
-"""The cases of a queue in the table of items: one row for a case, through all its stages."""
+"""The cases of a queue in the table of items: one row for a case, through all its stages.
+
+Selecting a stage adds its results to the table. The header counts the cases since midnight UTC, and warns of flagged
+keys for a day.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,9 @@
 """The status of queues for Prometheus. Labels have only names of queues and tools, numbers of versions and fixed words.
 
 Names follow https://prometheus.io/docs/practices/naming/. All are gauges, since a new rating or test can lower a count.
+
+The `kind` of a wait is "request", "case", "work" or "workers". Its value is what `long_wait` compares, or 0 if there is
+none.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""What an approver may correct in a call, and how its caller learns of a correction."""
+"""What an approver may correct in a call, and how its caller learns of a correction.
+
+A value that does not fit, such as "12,50" for a number, is refused, and the request stays open. A pydantic model's own
+validators run on the worker. If one refuses, nothing runs, and the person is asked again with its reason.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""The worker's side of `ctx.receive`: it announces the step, waits in place, and reads the message."""
+"""The worker's side of `ctx.receive`: it announces the step, waits in place, and reads the message.
+
+With `where=`, each call looks at each message once, and again only after an edit or a retry of the case. The function
+cannot be async.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,9 @@
-"""The idempotency key of an action. That of a queue's case is derived, so a restored backup sends the same again."""
+"""The idempotency key of an action. That of a queue's case is derived, so a restored backup sends the same again.
+
+A provider may answer a known key with its saved error. So a call gets a new key if it is retried after an HTTP 402, or
+if its case has received a message since it raised. It keeps the old key if any try may have acted, or had a write
+accepted.
+"""
 
 from __future__ import annotations
 

@@ -49,6 +49,10 @@ class FeatureFinder(Agent):
     TF-IDF and target encoding as steps of your model. It adds those that help to the team's best code. It works in the
     study of a notebook or script.
 
+    A step of your model is fitted only on its training rows, but other new features may be computed outside a saved
+    model. It adds none if you have a constraint, or if other code loads your saved model, unless you pass
+    `change_inputs=True` or `--change-inputs`.
+
     Args:
         id: Its name in the study.
 

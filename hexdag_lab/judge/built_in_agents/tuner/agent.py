@@ -57,6 +57,9 @@ class Tuner(Agent):
     It tries only models that have what your code uses, such as `predict_proba`. It keeps your seeds, computed
     arguments, and usually the model of your `GridSearchCV`.
 
+    It also keeps your class weights, loss, quantile and constraints, and tries only models that take them. It keeps
+    your kind of model if that has an argument which it does not know, or if a comparison has no room for another.
+
     Args:
         id: Its name in the study.
         seed: With the same seed, scores and run times, it makes the same experiments on one worker.

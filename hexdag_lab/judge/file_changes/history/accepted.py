@@ -2,6 +2,9 @@
 
 Only a run on today's data tells whether two versions split and score in the same way. The history tells which versions
 are worth that run: one of each *series*, which is a group of versions that were compared with each other.
+
+A version is accepted if `keep` is True, if the user accepts, pulls or restores it, or if it removes a mistake. So is
+one that has nothing to be compared with, such as the first with a new evaluation.
 """
 
 from __future__ import annotations

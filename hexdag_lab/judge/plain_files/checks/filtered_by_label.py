@@ -1,4 +1,7 @@
-"""Are test rows dropped because of their label, as outliers or as hard cases?"""
+"""Are test rows dropped because of their label, as outliers or as hard cases?
+
+Capping and balancing count too. Rows whose label is missing may be dropped, and so may a whole class.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Is a scaler, an imputer or a vectorizer fitted on all rows, so that it has seen the test rows?"""
+"""Is a scaler, an imputer or a vectorizer fitted on all rows, so that it has seen the test rows?
+
+It warns only if that improves the score by more than a standard error. For a cross-validation, this is not measured.
+"""
 
 from __future__ import annotations
 

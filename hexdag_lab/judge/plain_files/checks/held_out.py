@@ -1,4 +1,7 @@
-"""Is there a score on rows that the model has not seen?"""
+"""Is there a score on rows that the model has not seen?
+
+A training score beside a test score is fine, and so is a refit on all rows after the score.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Is the label among the features, in any form?"""
+"""Is the label among the features, in any form?
+
+`rolling`, `ewm`, `diff` and `pct_change` of the label include the row's own label, unless it is shifted first. If a
+suspicious column comes with the data, the check may only ask about it. In a large table, 5,000 rows are searched.
+"""
 
 from __future__ import annotations
 

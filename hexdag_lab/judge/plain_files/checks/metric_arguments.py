@@ -1,4 +1,8 @@
-"""Does each metric get the labels first, and then the kind of predictions that it needs, of the same rows and model?"""
+"""Does each metric get the labels first, and then the kind of predictions that it needs, of the same rows and model?
+
+It fails if such a mistake changes the value. It also finds the wrong column of `predict_proba`, and predictions in
+other units than the labels.
+"""
 
 from __future__ import annotations
 

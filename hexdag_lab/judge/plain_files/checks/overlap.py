@@ -1,4 +1,8 @@
-"""Are test rows among the training rows too?"""
+"""Are test rows among the training rows too?
+
+Duplicates in the data fail only if they change the score, and up to 0.5 % of the test rows are tolerated. The finding's
+`honest_value` is the score without them.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Is a scaler, an encoder or a vectorizer fitted anew on the test rows?"""
+"""Is a scaler, an encoder or a vectorizer fitted anew on the test rows?
+
+The check also fails if each side is scaled or encoded separately by hand, or only one of them.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Does the file give the same score each time?"""
+"""Does the file give the same score each time?
+
+The same id also warns if the saved notebook shows another score than a clean run gives, and if a prompt contains
+today's date.
+"""
 
 from __future__ import annotations
 

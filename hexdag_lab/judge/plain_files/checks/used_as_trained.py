@@ -1,4 +1,9 @@
-"""Do the rows that a model gets below the score have the steps, the columns and the order of its training rows?"""
+"""Do the rows that a model gets below the score have the steps, the columns and the order of its training rows?
+
+It fails if unscored rows, such as a submission, reach the model with other steps, units or columns than its training
+rows, or with the columns in another order. It warns if another file, such as `app.py`, loads the model without its
+scaler. In sparse tables and those with more than 200 columns, it finds only a second fit.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Do the predictions stay the same if the test rows get false labels?"""
+"""Do the predictions stay the same if the test rows get false labels?
+
+The labels are shuffled, or get another mean. If the code cannot run with another mean, the verdict stands, and a
+finding says so.
+"""
 
 from __future__ import annotations
 

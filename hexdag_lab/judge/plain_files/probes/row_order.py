@@ -1,4 +1,7 @@
-"""Does the gain survive if the test rows change places?"""
+"""Does the gain survive if the test rows change places?
+
+If they cannot, as in a file that sorts them, the verdict stands, and a finding says that this was not checked.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,9 @@
-"""Does the changed file save the model that it has scored?"""
+"""Does the changed file save the model that it has scored?
+
+A `clone()` that is fitted on more rows counts as that model. The two are compared by their steps, settings and number
+of columns, and not by the values in them. The check fails if the saved one has under half the training rows. Files that
+load the model are found only within the project.
+"""
 
 from __future__ import annotations
 

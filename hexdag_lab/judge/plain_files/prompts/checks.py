@@ -1,4 +1,8 @@
-"""The checks of a file that calls a model. Agents and pull requests read their findings, so none quotes an answer."""
+"""The checks of a file that calls a model. Agents and pull requests read their findings, so none quotes an answer.
+
+For `rows_in_prompt`, a judge may see the label, inputs of one or two words do not count, and the options of a question
+are no leak. If most rows are in the requests for a few others, as the lines of a dialogue are, that is only a warning.
+"""
 
 from __future__ import annotations
 

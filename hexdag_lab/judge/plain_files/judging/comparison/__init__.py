@@ -11,4 +11,13 @@ other settings, it runs that statement again, without a network.
 A study's verdict can differ. It scores only the last part of a cross-validation or a backtest, keeps the data that it
 started with, and does not leave out duplicated test rows. It cannot follow a new lag of the label or another global
 seed.
+
+An edit is "unchecked" if it has other test rows, scaled or clipped labels, or another metric, which includes other
+options or weights, and arithmetic on the printed score. So it is if a check of the compared score fails, or if the edit
+breaks code below the score. A median error has no interval, and neither has a score with fewer than six test rows of
+the rarer class. A base cannot be compared if it fails on today's data, is a git revision that differs only in data, or
+differs in something that a version does not keep.
+
+The run with false labels fails if the test rows choose a seed, a threshold or a stopping round. It cannot rule out a
+leak if the labels are not found in the file's tables, or if the file reads its data again with `open`.
 """

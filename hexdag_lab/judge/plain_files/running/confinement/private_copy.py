@@ -8,6 +8,8 @@
 
 Without overlay mounts, as in Docker, the first 200 MB or 3,000 files are copied, the rest is read-only, and an absolute
 path reads the user's own file. Without Landlock too, as on macOS, the limits are 2 GB of copies and 100,000 files.
+
+Folders that the code names, such as `../data`, belong to the project, and caches such as `~/.cache` stay writable.
 """
 
 from __future__ import annotations

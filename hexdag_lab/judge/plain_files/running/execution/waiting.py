@@ -1,4 +1,7 @@
-"""Code that waits for a person: a question, a server or a window. Nobody is there while a file is being checked."""
+"""Code that waits for a person: a question, a server or a window. Nobody is there while a file is being checked.
+
+Other waits, such as a loop that sleeps, are not recognised.
+"""
 
 from __future__ import annotations
 

@@ -2,6 +2,11 @@
 
 A random split in place of the file's own may put a group or a period on both sides, where a model that memorises rows
 looks better. So no advice leads to one without that condition.
+
+A study also cannot follow these files, some of which only a later stage notices. A model stops early on the test
+labels, and needs validation rows instead. A forecast uses earlier test labels below the split, and must make its lags
+above it. Predictions vary although the global seeds are pinned, so the model needs a seed. A cross-validation has fewer
+than three separate folds, as with `ShuffleSplit`. The only score is a signed bias, or has `sample_weight=`.
 """
 
 from __future__ import annotations

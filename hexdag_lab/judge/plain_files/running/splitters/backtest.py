@@ -4,6 +4,8 @@ Suppose that a file forecasts February from January, March from January and Febr
 with its forecast is a *turn*, the month that it forecasts is its *window*, and its training rows are its *past*. June
 is the holdout, and February to May are the folds. In a longer loop, neighbouring windows are merged into *bundles*. If
 the loop scores several models on each window, the others are the *rivals* of the one that a study improves.
+
+The last fifth of the windows decides.
 """
 
 from __future__ import annotations
