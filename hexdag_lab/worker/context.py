@@ -326,6 +326,8 @@ class RunContext:
             tried = replace(tried, preview=values.encode(previewing.NONE._asdict()))
         if task.computation is not None and task.computation.is_hidden:  # the description has rows
             answer = replace(answer, inputs_text="")
+        elif self._scope.attempt.is_private:
+            answer = replace(answer, inputs_text="", is_private=True)
         # A later attempt that replays the conversation finds the same proposal.
         # An upstream's result may get its digest in between, so only its fence counts.
         marks = {name: ("" if fence else digest, fence) for name, (digest, fence) in answer.inputs.items()}
@@ -338,7 +340,7 @@ class RunContext:
             change = Changeset.on(self.dag).replace_node(task.node, spec, running="restart")
             # Histories and commit messages repeat a reason, and the words quote the result.
             is_hidden = any(self.dag.nodes[name].hides_result for name in (task.node, *self.dag.above(task.node)))
-            reason = "" if is_hidden else masked_words(answer.words)
+            reason = "" if is_hidden or answer.is_private else masked_words(answer.words)
             message = Propose(time.time(), id_, change, task.proposer, reason, cause=task.node, node=task.node)
             self._send(replace(message, portable=portable_digest(change), title=as_title(title), tried=tried))
         return Proposed(id_, decided)

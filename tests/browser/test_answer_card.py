@@ -79,6 +79,20 @@ def test_the_key_r_rejects_and_ends_the_task_and_sends_nothing_back(lab, dashboa
         assert len(run.state.proposals) == 1
 
 
+def test_in_the_width_of_a_side_bar_no_button_breaks_a_word(lab, dashboard, pages):
+    with ScriptedEndpoint(in_turn(python(TOTAL), "Many.")) as server:
+        start(lab, server, policy="pair").wait_for_inbox(120)
+        card = pages.open(f"{dashboard}&page=Decide").locator(".answer-card")
+        card.evaluate("(card) => Object.assign(card.style, {width: '230px', overflowWrap: 'anywhere'})")
+
+        count_lines = """(button) => {
+            const text = new Range();
+            text.selectNode(button.firstChild);
+            return text.getClientRects().length;
+        }"""
+        assert card.get_by_role("button", name="Approve").evaluate(count_lines) == 1
+
+
 def test_the_latest_try_stays_in_sight_until_the_reader_scrolls_up(lab, dashboard, pages):
     turns = threading.Semaphore(0)
     script = in_turn(*(python(f"print('row\\n' * 15, 'end of {number}')") for number in range(1, 6)), "Many.")

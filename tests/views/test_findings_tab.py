@@ -263,6 +263,14 @@ def test_a_users_object_is_never_unpickled_and_the_search_says_how_far_it_got(la
     assert (tab.parts["findings_search"]["partly"], (tmp_path / "seen").exists()) == (1, False)
 
 
+def test_the_search_loads_no_pickle_of_proposed_text(lab, open_tab):
+    source = "import pandas as pd\ndef run():\n    return pd.DataFrame({'fruit': ['plum'] * 99 + ['kiwi']})"
+    table = hx.python_source.node("table", {"source": source})
+    tab = open_tab(rested(lab, hx.Dag.of(table, hx.task("writer", "Done", "Work"))))
+    assert (list(tab.search("plum")), tab.search("kiwi")) == (["table"], {})
+    assert tab.parts["findings_search"]["partly"] == 1
+
+
 @pytest.mark.parametrize("is_follower", [False, True])
 def test_a_hidden_result_is_neither_shown_nor_found_nor_counted(open_tab, tmp_path, is_follower):
     store = f"sqlite:///{tmp_path}/lab.db"

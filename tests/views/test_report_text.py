@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.runtime.journal.journal import Damaged
 from hexdag_lab.views.render import report_text
 from tests.runtime.kit import until
 from tests.views.reports import assert_in_order, everything_in, text_of
@@ -149,3 +150,14 @@ def test_a_screen_gets_the_report_that_its_viewer_may_read(lab, viewer, may_read
     screen.bench.stop()
     assert "dana rejected publish" in text
     assert ("the prices are old" in text) == may_read
+
+
+def test_a_damaged_journal_of_another_run_does_not_prevent_a_report(lab, page_of, monkeypatch):
+    def damaged(*_):
+        raise Damaged("torn", 13, "it is missing", run.state, ())
+
+    run = lab.start(hx.Dag.of(hx.NodeSpec("count", lambda: 4217)))
+    run.wait(60)
+    monkeypatch.setattr(hx.Lab, "standings", damaged)
+
+    assert "4,217" in text_of(page_of(run))

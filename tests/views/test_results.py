@@ -219,14 +219,14 @@ def finished(lab, function, **options):
     return run
 
 
-@pytest.mark.parametrize(("function", "shown"), [(records, 200), (frame, 10)])
-def test_the_file_of_a_long_table_has_all_its_rows(lab, function, shown):
+@pytest.mark.parametrize("function", [records, frame])
+def test_the_file_of_a_long_table_has_all_its_rows(lab, function):
     run = finished(lab, function)
     [part] = finding_of(run.view, "table")["result"]
 
     rows = rows_in(table_file(run.view, part["address"])["csv"])
 
-    assert part["text"] == f"first {shown} of 500 rows {TIMES} 2 columns"
+    assert part["text"] == f"first 200 of 500 rows {TIMES} 2 columns"
     assert (len(rows), rows[-1]) == (501, ["00499", "7499"])
 
 
@@ -271,6 +271,20 @@ def test_a_pickle_by_the_code_of_an_agent_is_not_loaded_for_a_file(lab):
 
     with pytest.raises(hx.HexdagError, match=r"an agent's code; in Python, run.result\('other'\) has it"):
         table_file(run.view, part["address"])
+
+
+def test_a_fork_loads_no_pickle_of_proposed_text_for_a_finding_or_a_file(lab):
+    source = "import pandas as pd\ndef run():\n    return pd.DataFrame({'row': range(500)})"
+    run = lab.start(hx.Dag.of(hx.python_source.node("table", {"source": source})))
+    run.wait(60)
+    fork = run.fork()
+    fork.wait(60)
+
+    [part] = finding_of(fork.view, "table")["result"]
+
+    assert part["text"] == "first 10 of 500 rows"
+    with pytest.raises(hx.HexdagError, match="an agent's code"):
+        table_file(fork.view, part["address"])
 
 
 @pytest.mark.parametrize("preview", [False, lambda rows: [{**row, "salary": 0} for row in rows]])

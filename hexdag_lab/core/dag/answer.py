@@ -66,6 +66,8 @@ class CodeAnswer:
         actions: The actions that the agent has taken for this node, a line each, in case it is asked again.
         reads_no_input: Whether the node has inputs, and the agent's function reads none, so new data changes nothing.
         given_in: In a fork, the run that has the conversation, and the number of its latest event at that time.
+        approved_by: In a fork, who has approved it in that run.
+        is_private: Whether it was given under `Lab(previews=False)`. Screens then hide its words too.
     """
 
     source: str
@@ -82,6 +84,8 @@ class CodeAnswer:
     actions: tuple[str, ...] = ()
     reads_no_input: bool = False
     given_in: tuple[str, int] | None = None
+    approved_by: tuple[str, ...] | None = None
+    is_private: bool = False
 
     def is_for(self, question: str, notes: Iterable[str]) -> bool:
         """Whether it answers the question with this digest, and follows these notes."""

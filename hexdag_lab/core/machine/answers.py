@@ -110,7 +110,8 @@ def graph_for_fork(state: RunState, parent: RunState) -> Dag:
     for name, answer in answers.items():
         digests = {param: digest for param, (digest, _) in _with_digests(parent, entries[name], answer).inputs.items()}
         inputs = FrozenDict({param: (digest, NO_FENCE) for param, digest in digests.items()})
-        forked = replace(answer, inputs=inputs, given_in=answer.given_in or (state.run, state.seq))
+        given_in = answer.given_in or (state.run, state.seq)
+        forked = replace(answer, inputs=inputs, given_in=given_in, approved_by=answer_reviews.approvers_of(state, name))
         entries[name] = Entry(entries[name].spec.with_answer(forked), entries[name].wires)
     return Dag.from_entries(entries.values(), dag.version)
 

@@ -30,6 +30,7 @@ from hexdag_lab.runtime.publish.conversations.tries import TRY
 from hexdag_lab.runtime.publish.run_view import RunView
 from hexdag_lab.serialization.preview import parts_of
 
+from . import findings
 from .finding_data import FindingLine, FindingPhase, FindingReview, NodeFinding, ResultPart, StaleWords, TableAddress
 from .result_changes import compare_results
 from .result_parts import remark, result_parts
@@ -116,7 +117,7 @@ def finding_of(view: RunView, node: str) -> NodeFinding:
         finding["version"] = next(version.number for version in state.versions if version.proposal == approved.id)
     if answer is not None and answer.stale:
         finding["stale_words"] = _stale_words(view, finding, answer.stale, approved)
-    finding["byline"] = _byline(view, finding, approved, answer.stale if answer else "")
+    finding["byline"] = _byline(view, finding, answer.stale if answer else "")
     return finding
 
 
@@ -204,7 +205,7 @@ def _open_answer(state: RunState, node: str) -> Proposal | None:
 def is_hidden(state: RunState, node: str) -> bool:
     """Whether `preview=False` hides a node's result. An agent's code may return any input, so that is inherited."""
     spec = state.dag.nodes[node]
-    return spec.hides_result or (computes(state, spec) and bool(answer_reviews.hidden_nodes(state, node)))
+    return spec.hides_result or (computes(state, spec) and findings.is_hidden(state.dag, node))
 
 
 def _error(state: RunState, node: str) -> str:
@@ -345,7 +346,7 @@ def _add_reviews(finding: NodeFinding, view: RunView, latest: Proposal) -> None:
         proposal = answer_reviews.earlier_answer(state, proposal)
 
 
-def _byline(view: RunView, finding: NodeFinding, approved: Proposal | None, stale: str) -> list[str]:
+def _byline(view: RunView, finding: NodeFinding, stale: str) -> list[str]:
     rec, answer = view.state.nodes[finding["node"]], view.dag.nodes[finding["node"]].answer
     agent, version = finding["agent"], f"v{finding['version']}" if finding["version"] else ""
     if rec.set_by:
@@ -354,12 +355,13 @@ def _byline(view: RunView, finding: NodeFinding, approved: Proposal | None, stal
         return []
     if answer is not None and answer.is_edited:
         return ["By ", agent, f", and edited since · {UNSEEN}"]
-    approvers = () if approved is None else answer_reviews.review_of(view.state, approved, view._viewer).approvers
+    approvers = answer_reviews.approvers_of(view.state, finding["node"])
     finding["is_checked"] = bool(approvers)
-    origin = f" in {answer.given_in[0]}" if answer is not None and answer.given_in else ""  # a fork lacks the votes
+    origin = f" in {answer.given_in[0]}" if answer is not None and answer.given_in else ""
     if stale:
         cause = " on new data" if stale == "earlier data" else ""
-        code = [f"approved code of {version}", "", ""] if approvers else ["code by ", agent, origin]
+        source = version or origin.removeprefix(" in ")
+        code = [f"approved code of {source}", "", ""] if approvers else ["code by ", agent, origin]
         return [f"Ran again{cause}, without a model · {code[0]}", code[1], f"{code[2]} · {UNSEEN}"]
     pieces = ["By ", agent]
     if approvers:

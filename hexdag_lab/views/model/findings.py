@@ -104,7 +104,8 @@ def shared_start(titles: Sequence[str]) -> str:
 
 def is_hidden(dag: Dag, name: str) -> bool:
     """Whether a node, or one above it, has `preview=False`, so that its calls and errors may quote hidden data."""
-    return name in dag and any(dag.nodes[each].hides_result for each in (name, *dag.above(name)))
+    specs = [dag.nodes[each] for each in (name, *dag.above(name))] if name in dag else []
+    return any(spec.hides_result or (spec.answer is not None and spec.answer.is_private) for spec in specs)
 
 
 def decisions_of_people(state: RunState, viewer: str | None = None) -> list[PersonDecision]:

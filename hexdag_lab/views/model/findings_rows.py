@@ -36,9 +36,7 @@ class TaskRows:
             self._add(dag, [name for name in group.nodes if name not in self.final])
         tasks = [name for nodes in self.groups for name in nodes]
         self.count = len(tasks)
-        hiding = [name for name, spec in dag.nodes.items() if spec.hides_result]
-        hidden = {name for name in (*hiding, *dag.below(*hiding)) if is_hidden(state, name)}
-        self.searched = [name for name in (*self.final, *tasks) if name not in hidden]
+        self.searched = [name for name in (*self.final, *tasks) if not is_hidden(state, name)]
 
     def fits(self, state: RunState) -> bool:
         return state.dag is self._dag and state.seats is self._seats

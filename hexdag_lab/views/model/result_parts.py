@@ -1,7 +1,7 @@
 """A result as people read it: a flat list of texts, numbers, tables and pictures.
 
 A worker's preview has ten rows of a table, which is too little for an answer. So a small result is read itself, if it
-is plain data. Showing a result never loads a pickle."""
+is plain data. A pickle is loaded only for a long table, and never if that could run code."""
 
 from __future__ import annotations
 
@@ -13,8 +13,12 @@ from itertools import islice
 from typing import Any
 
 from hexdag_lab.core.base.safe_text import safe
+from hexdag_lab.core.dag.code.source.text_nodes import is_text
+from hexdag_lab.core.dag.tasks import is_task
+from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.run import NodeRecord, Tried
-from hexdag_lab.core.runs.value import DATA_CODECS
+from hexdag_lab.core.runs.value import DATA_CODECS, ValueRef
+from hexdag_lab.pickling.pickler import only_data
 from hexdag_lab.runtime.publish import run_view
 from hexdag_lab.runtime.publish.run_view import RunView
 from hexdag_lab.serialization.masks import masked_by_name
@@ -49,11 +53,13 @@ def result_parts(view: RunView, node: str, rec: NodeRecord | Tried) -> list[Resu
     if preview.kind == "none":
         return parts_of_preview(preview)
     parts = parts_of_preview(preview)
-    if rec.result.codec in DATA_CODECS and rec.result.size <= MAX_READ:
+    is_wanted = rec.result.codec in DATA_CODECS or any(part["table"]["is_cut"] for part in parts if "table" in part)
+    if is_wanted and rec.result.size <= MAX_READ and not is_agents_pickle(view.state, node, rec.result):
         try:
-            value = run_view.reader_of(view)(node, rec.fence, rec.result)
+            with only_data():
+                value = run_view.reader_of(view)(node, rec.fence, rec.result)
             parts = parts_of_value(value) if is_preview_of(preview, value) else parts
-        except Exception:  # the store is away, this process lacks Polars, or a library fails on an odd table
+        except Exception:  # the store is away, Polars or the key is missing, or the table is odd or has objects
             return parts
     known[:] = parts
     return parts
@@ -63,6 +69,27 @@ def result_parts(view: RunView, node: str, rec: NodeRecord | Tried) -> list[Resu
 def _known_parts(*key: object) -> list[ResultPart]:
     """Return a list to fill. A screen asks for a result at each update of its run."""
     return []
+
+
+def is_agents_pickle(state: RunState, node: str, result: ValueRef) -> bool:
+    """Whether a result is a pickle that may come from code that an agent has written. No screen loads one."""
+    if result.codec in DATA_CODECS:
+        return False
+    if node not in state.dag:
+        return True
+    lineage = {node, *state.dag.above(node)}
+    answers = [state.dag.nodes[name].answer for name in lineage]
+    if any(answer is not None and answer.sandbox is None for answer in answers):
+        return True
+    if any(is_text(state.dag.nodes[name]) for name in lineage):  # a fork has no record of who proposed that text
+        return True
+    for version in state.versions[1:]:
+        proposal, seat = state.proposals.get(version.proposal or ""), state.seats.get(version.by)
+        if proposal is None or proposal.is_answer or (seat is not None and seat.human):
+            continue
+        if any(name in lineage and not is_task(spec) for name, spec in proposal.changeset.new_specs.items()):
+            return True
+    return False
 
 
 def is_preview_of(preview: Preview, value: Any) -> bool:

@@ -3,18 +3,14 @@
 from __future__ import annotations
 
 from hexdag_lab.core.base.errors import HexdagError, NotAllowed, NotFinished
-from hexdag_lab.core.dag.code.source.text_nodes import is_text
-from hexdag_lab.core.dag.tasks import is_task
-from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.run import NodeRecord, Tried
-from hexdag_lab.core.runs.value import DATA_CODECS
 from hexdag_lab.pickling.pickler import only_data
 from hexdag_lab.runtime.publish import run_view
 from hexdag_lab.runtime.publish.run_view import RunView
 
 from .finding import is_hidden, tried_answer
 from .finding_data import TableAddress, TableFile
-from .result_parts import is_preview_of, pieces_of
+from .result_parts import is_agents_pickle, is_preview_of, pieces_of
 from .result_tables import Grid, csv_of
 
 MAX_READ = 200_000_000  #: bytes of a result
@@ -49,7 +45,7 @@ def table_file(view: RunView, address: TableAddress) -> TableFile:
         raise refusal("of preview=False")
     if rec.result.size > MAX_READ:
         raise refusal("it is too large")
-    if rec.result.codec not in DATA_CODECS and _may_have_agents_code(state, node):
+    if is_agents_pickle(state, node, rec.result):
         raise refusal("loading it could run an agent's code")
     try:
         with only_data():
@@ -63,20 +59,3 @@ def table_file(view: RunView, address: TableAddress) -> TableFile:
     if grid.length * grid.width <= MAX_CELLS and (text := csv_of(grid, MAX_FILE)):
         return {"csv": text}
     raise refusal("it is too large")
-
-
-def _may_have_agents_code(state: RunState, node: str) -> bool:
-    """Whether a pickle may come from code that an agent has written."""
-    lineage = {node, *state.dag.above(node)}
-    answers = [state.dag.nodes[name].answer for name in lineage]
-    if any(answer is not None and answer.sandbox is None for answer in answers):
-        return True
-    if any(is_text(state.dag.nodes[name]) for name in lineage):  # a fork has no record of who proposed that text
-        return True
-    for version in state.versions[1:]:
-        proposal, seat = state.proposals.get(version.proposal or ""), state.seats.get(version.by)
-        if proposal is None or proposal.is_answer or (seat is not None and seat.human):
-            continue
-        if any(name in lineage and not is_task(spec) for name, spec in proposal.changeset.new_specs.items()):
-            return True
-    return False

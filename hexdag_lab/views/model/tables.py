@@ -134,7 +134,7 @@ def _call_line(call: Call) -> str:
 def _earned(standing: Standing | None) -> TableCell:
     """The cell with a voter's earned trust, and the ballots behind it."""
     if standing is None or not standing.evidence:
-        return toned("no evidence yet", "dim")
+        return toned("not known" if standing is None else "no evidence yet", "dim")
     known = len(standing.evidence)
     cell = toned(f"{standing.chance:.2f} from {counted(known, 'ballot')} in all runs")
     cell["details"] = [

@@ -24,6 +24,7 @@ from hexdag_lab.core.machine.evolve import evolve
 from hexdag_lab.core.machine.explain.dry_runs import dry_run_note
 from hexdag_lab.core.machine.explain.outdated import outdated
 from hexdag_lab.core.machine.explain.story import seen_by, sentence
+from hexdag_lab.core.machine.proposals.answer_reviews import answer_in
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.runs.failure import Failure
@@ -135,7 +136,7 @@ def _without_private_text(events: Iterable[AnyEvent], is_private: Callable[[str]
     for event in events:
         match event:
             case ev.ProposalMade(proposal=proposal):
-                if proposal.is_answer and is_private(proposal.answered_node):
+                if proposal.is_answer and (answer_in(proposal).is_private or is_private(proposal.answered_node)):
                     private_answers.add(proposal.id)
                 yield replace(event, proposal=proposal.without_call_text())
             case ev.BallotCast() if event.proposal in private_answers:

@@ -54,7 +54,7 @@ def report_text(state: RunState, view: RunView | None, decisions: Sequence[Perso
     if found and answers:
         word = "Answer" if subjects or findings.has_tasks(state) else "Result"
         heading = word if len(answers) == 1 else f"{word}s"
-        sections[heading] = "".join(_answer(found[name], bodies[name], questions) for name in answers)
+        sections[heading] = "".join(_answer(found[name], bodies[name], questions, subjects) for name in answers)
     if found and groups:
         is_open = len(names) - len(answers) <= MAX_OPEN
         sections["Findings"] = "".join(_group(state, group, found, bodies, is_open=is_open) for group in groups)
@@ -122,8 +122,8 @@ def _time(at: float) -> str:
 # -- findings
 
 
-def _answer(finding: NodeFinding, body: str, questions: Sequence[str]) -> str:
-    if len(questions) == 1:  # it is the title already
+def _answer(finding: NodeFinding, body: str, questions: Sequence[str], subjects: Sequence[str]) -> str:
+    if list(subjects) == [finding["question"].strip()] or len(questions) == 1:  # it is the title already
         return body
     heading = finding["question"] if questions else finding["title"]
     return f'<h3 dir="auto">{escape(heading)}</h3>{body}'

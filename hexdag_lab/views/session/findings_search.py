@@ -15,7 +15,7 @@ from hexdag_lab.runtime.publish.item_changes import MAX_BYTES
 from hexdag_lab.runtime.publish.run_view import RunView, hides_result
 from hexdag_lab.views.model.findings import node_title
 from hexdag_lab.views.model.findings_data import FindingsSearch, SearchHit
-from hexdag_lab.views.model.result_parts import parts_of_preview
+from hexdag_lab.views.model.result_parts import is_agents_pickle, parts_of_preview
 from hexdag_lab.views.model.result_search import Snippet, as_line, fold, search_value
 
 SHARE = 0.005  #: seconds of searching, after which the controller and the screens get their turn
@@ -106,6 +106,8 @@ def _values(view: RunView, name: str) -> Iterator[Any]:
     result = view.state.nodes[name].result
     if result is None or result.size > MAX_BYTES or hides_result(view, name):  # `preview=` may leave things out
         raise PermissionError(f"the whole result of {name} is not for screens")
+    if is_agents_pickle(view.state, name, result):
+        raise PermissionError(f"loading the result of {name} could run an agent's code")
     with only_data():
         value = view.result(name)
     yield value

@@ -9,6 +9,7 @@ from hexdag_lab.lab import Run
 from hexdag_lab.lab.lab import lab_of
 from hexdag_lab.lab.run import export_code
 from hexdag_lab.lab.waiting import await_previews
+from hexdag_lab.runtime.journal.journal import Damaged
 
 from .user_session import Success
 
@@ -24,7 +25,10 @@ def report_of(run: Run, viewer: str) -> str:
         return file_report(run.state, [one.state for one in run.studies if one.state], viewer)
     from hexdag_lab.views.render.report import report
 
-    standings = lab_of(run).standings(run.agents)
+    try:
+        standings = lab_of(run).standings(run.agents)
+    except Damaged:  # trust is earned over all runs, but another's journal must not cost this one its report
+        standings = {}
     return report(run.events(), run.log(), standings, viewer, view=run.view, code=export_code(run).text)
 
 

@@ -11,6 +11,8 @@ from hexdag_lab.testing.endpoint import in_turn
 from hexdag_lab.views.model.finding import finding_line, finding_of, proposed_finding
 from hexdag_lab.views.model.table_files import table_file
 from hexdag_lab.views.render.finding import finding_html, finding_text
+from hexdag_lab.views.session.reports import report_of
+from tests.views.reports import everything_in
 
 from .kit import APPROVE, COMPUTES, add_analyst, add_reviewer, python, sales_of
 
@@ -170,3 +172,32 @@ def test_nothing_of_an_answer_below_a_hidden_node_is_shown_but_its_code(lab, ser
         text = json.dumps([found, finding_html(found), finding_text(found)])
         assert "groupby" in text
         assert not any(part in text for part in ("South", "4001", "4,001", "north"))
+
+
+@pytest.mark.parametrize("is_reviewed", [True, False])
+def test_a_fork_and_its_fork_say_who_has_approved_an_answer_or_that_nobody_has(lab, serve, is_reviewed):
+    add_analyst(lab, serve, python(SUMS), WORDS)
+    if is_reviewed:
+        add_reviewer(lab, serve)
+    run = start(lab)
+    run.wait(120)
+    fork = run.fork()
+    fork.wait(120)
+
+    found = finding(fork.fork())
+
+    assert "".join(found["byline"]) == f"By analyst{' · approved by reviewer' * is_reviewed} in {run.id}"
+    assert (found["is_checked"], found["mark"]) == (is_reviewed, "" if is_reviewed else "not reviewed")
+
+
+def test_a_lab_without_previews_shows_no_words_reasons_or_rows_of_an_answer(serve):
+    with hx.Lab(pool="inline", store="memory://", previews=False) as lab:
+        add_analyst(lab, serve, python(SUMS), "South has 864209.")
+        add_reviewer(lab, serve, {"reason": "864209 is right", "decision": "approve"})
+        run = lab.start(goal="Who leads?", inputs={"sales": sales_of(321, 864209)})
+
+        found = finding(run)
+
+        assert "864209" not in json.dumps([found, proposed_finding(run.view, found["proposal"])])
+        assert "864209" not in everything_in(report_of(run, lab.owner))
+        assert (found["is_checked"], run.explanation("answer")) == (True, "South has 864209.")

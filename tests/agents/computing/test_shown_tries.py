@@ -82,7 +82,7 @@ def test_a_note_is_shown_once_with_its_sender_where_the_agent_has_read_it(lab, s
         ("note", "dana", "sent a note", "Say it in German")
     ]
     assert [turn["tried"]["title"] for turn in turns if "tried" in turn] == ["The present code"]
-    assert "dana sent a note: Say it in German" in str(run.conversation("answer"))
+    assert "<b>dana</b> sent a note" in run.conversation("answer")._repr_mimebundle_()["text/html"]
 
 
 @hx.tool(read_only=True)
@@ -91,7 +91,7 @@ def check(text: str, language: str) -> dict:
     return {"errors": 0, "remarks": ["Short.\n<script>alert(1)</script>"]}
 
 
-def test_a_tools_text_has_its_line_breaks_on_a_screen_in_a_cell_and_in_a_terminal(lab):
+def test_a_tools_text_has_its_line_breaks_on_screens_and_the_printed_form_folds_no_prompt(lab):
     call = ToolCall("check", {"text": "Dear Ann,\nlanguage=fr", "language": "en"})
     with ScriptedEndpoint(in_turn(call, "Fine.")) as server:
         lab.add_agent(hx.LLMAgent("editor", model="scripted", url=server.url, tools=[check]))
@@ -104,11 +104,13 @@ def test_a_tools_text_has_its_line_breaks_on_a_screen_in_a_cell_and_in_a_termina
     assert turn["arguments"] == [("text", "Dear Ann,\nlanguage=fr"), ("language", '"en"')]
     assert turn["readable"] == "errors: 0\nremarks:\n  -\n    Short.\n    <script>alert(1)</script>"
     assert turn["told"] == ""
-    assert "│ language=fr" in cell["text/plain"]
     assert "Dear Ann,\nlanguage=fr" in cell["text/html"]
     assert "<script" not in cell["text/html"]
-    assert not any(mark in text for text in cell.values() for mark in ("\\n", "untrusted from"))
-    assert "<untrusted" not in cell["text/plain"]
+    assert not any(mark in cell["text/html"] for mark in ("\\n", "untrusted from"))
+    printed = " ".join(run.conversation("letter").to_text(width=60).split())  # programs read this form
+    assert "Check the letter" in printed
+    assert "the lab's" not in printed
+    assert r'check(text="Dear Ann,\nlanguage=fr", language="en")' in printed
 
 
 def test_the_prompts_of_a_users_own_code_are_not_folded(lab, serve):

@@ -14,7 +14,7 @@ from hexdag_lab.core.dag.code.secrets import masked_code
 from hexdag_lab.core.dag.dag import Dag, Entry
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.machine.answers import computes, question_digest, why_words_are_stale
-from hexdag_lab.core.machine.proposals.answer_reviews import approved_answer, review_of
+from hexdag_lab.core.machine.proposals.answer_reviews import approvers_of, review_of
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.runs.inputs import names_no_input, shared_inputs, taken_by_parameter
@@ -65,7 +65,7 @@ def answer_of_node(state: RunState, name: str) -> ShownAnswer | None:
         return ShownAnswer(name, safe(question_of(spec)), remarks=(NOT_COMPUTED,)) if is_words_alone else None
     shown = _shown(state.dag, spec, spec.answer)
     remarks = [*shown.remarks, *_doubts(spec.answer)]
-    if _is_unreviewed(state, name):
+    if approvers_of(state, name) == ():
         remarks.append(NOT_REVIEWED)
     if rec.state is not NodeState.SUCCEEDED:  # words without their result would mislead, and nothing can be explained
         return shown._replace(words="", remarks=tuple(remarks))
@@ -75,14 +75,9 @@ def answer_of_node(state: RunState, name: str) -> ShownAnswer | None:
 def _shown(dag: Dag, spec: NodeSpec, answer: CodeAnswer) -> ShownAnswer:
     shown = ShownAnswer(spec.name, safe(question_of(spec)), code=safe(masked_code(answer.source)))
     above = dag.above(spec.name) if spec.name in dag else ()
-    if spec.hides_result or any(dag.nodes[name].hides_result for name in above):
+    if answer.is_private or spec.hides_result or any(dag.nodes[name].hides_result for name in above):
         return shown._replace(is_hidden=True, remarks=(HIDDEN_WORDS,))
     return shown._replace(words=safe(masked_words(answer.words)))
-
-
-def _is_unreviewed(state: RunState, name: str) -> bool:
-    proposal = approved_answer(state, name)
-    return proposal is not None and review_of(state, proposal).is_unreviewed
 
 
 def _doubts(answer: CodeAnswer) -> list[str]:

@@ -54,6 +54,14 @@ def approved_answer(state: RunState, name: str) -> Proposal | None:
     return next((proposal for proposal in answers if proposal.node == name and _is_origin(proposal, present)), None)
 
 
+def approvers_of(state: RunState, name: str) -> tuple[str, ...] | None:
+    """Return who has approved a node's answer, also before a fork; None if it has not come from a vote."""
+    if (proposal := approved_answer(state, name)) is not None:
+        return review_of(state, proposal).approvers
+    answer = state.dag.nodes[name].answer
+    return None if answer is None else answer.approved_by
+
+
 def _is_origin(proposal: Proposal, answer: CodeAnswer | None) -> bool:
     """A revert may have brought an earlier answer back, and a person may have edited the code since."""
     proposed = answer_in(proposal)

@@ -12,7 +12,7 @@ from itertools import repeat
 from typing import Any, Literal, NamedTuple
 
 from hexdag_lab.core.base import screens
-from hexdag_lab.core.base.safe_text import quoted, safe, safe_line, visible
+from hexdag_lab.core.base.safe_text import safe, safe_line, visible
 from hexdag_lab.core.base.wording import shortened
 from hexdag_lab.core.runs.computation import TryOutput
 from hexdag_lab.core.runs.model_calls import NO_CALLS, CallTotals
@@ -264,11 +264,7 @@ def _paragraphs(turn: ConversationTurn, room: int, *, full: bool) -> Iterator[tu
 
     if turn.role in ("speaker", "system"):
         yield " · ".join([turn.name, *turn.notes]), MAX_LINES
-        yield "the lab's instructions" if turn.is_lab_prompt and turn.text and not full else folded(turn.text), 1
-        return
-    if turn.is_lab_prompt and not full:
-        yield folded(f"the lab's prompt: {unframed(turn.text)}"), 1
-        yield from ((f"{text.by} {text.verb}: {text.text}", MAX_LINES) for text in turn.passes_on)
+        yield folded(turn.text), 1
         return
     if turn.thinking:
         yield folded(f"thinks: {turn.thinking}"), 1
@@ -276,9 +272,8 @@ def _paragraphs(turn: ConversationTurn, room: int, *, full: bool) -> Iterator[tu
         yield "python:", 1
         yield "\n".join(f"  {line}" for line in code.splitlines()), MAX_LINES
     elif turn.role in ("tool", "action"):
-        # The bars keep a line of a text from passing for another argument.
-        texts = ((name, f"\n{quoted(text)}\n" if "\n" in text else text) for name, text in argument_texts(turn))
-        listed = "…" if turn.arguments is None else ", ".join(map("=".join, texts))
+        texts = (f"{name}={json.dumps(value, ensure_ascii=False)}" for name, value in (turn.arguments or {}).items())
+        listed = "…" if turn.arguments is None else visible(", ".join(texts))
         yield f"{turn.name}({listed})", MAX_LINES
     for name, proposed, _ in changed_texts(turn):
         yield f"proposed: {name}={proposed}", MAX_LINES
@@ -288,7 +283,7 @@ def _paragraphs(turn: ConversationTurn, room: int, *, full: bool) -> Iterator[tu
     if turn.hands_to:
         yield f"hands over to {turn.hands_to}", 1
     if turn.result is not None:
-        yield f"-> {readable_result(turn.result)}", MAX_LINES if code else MAX_RESULT_LINES
+        yield f"-> {turn.result}", MAX_LINES if code else MAX_RESULT_LINES
     if turn.error:
         yield f"✕ {turn.error}", MAX_LINES
     if turn.told:
