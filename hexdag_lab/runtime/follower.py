@@ -208,6 +208,8 @@ class Remote:
             proposal = state.proposals[ask.proposal]  # revised or tested, it is another question
             asked = (ask.proposal, ask.agent, f"{proposal.seen} {proposal.tests_ended}")
             if ask.agent in names and asked not in known:
+                if await self._runs.is_within_step(run, state, events):  # the same step may decide it without a vote
+                    break
                 known.add(asked)
                 self.desk.ask(run, ask.proposal, ask.agent)
         for wanted in unanswered(state):

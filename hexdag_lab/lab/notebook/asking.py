@@ -27,6 +27,8 @@ from hexdag_lab.lab.run_index import checked_id
 from hexdag_lab.runtime.journal import store_schema
 
 from .defining_file import this_notebook
+from .follower import notebook_name
+from .headless import HEADLESS
 from .live_graph import REPEAT_AT_ONCE, LiveGraph, graphs_of, only_questions_error
 from .own_run import own_run
 from .question_values import TakenValue, kept_value, take_value
@@ -64,7 +66,7 @@ def submit(question: Draft, graph: LiveGraph, run: AnsweringRun) -> None:
     _check_place(graph, spec)
     shipping, state = run._connection.shipping, graph.feed.state
     inputs = {key: kept_value(shipping, state, spec.name, taken) for key, taken in question.values.items()}
-    questions_in(graph.shell).add(AskedQuestion(spec, inputs, run))
+    questions_in(graph.shell).add(AskedQuestion(spec, inputs, run, state.version))
     graph.update()
 
 
@@ -77,21 +79,23 @@ def _check_name(shell: InteractiveShell, name: str, names: Sequence[str], text: 
     if name in shell.user_ns and not isinstance(shell.user_ns[name], AskedQuestion):
         problem = f"{name} is a variable that holds no question, and would be overwritten"
         raise Refused(problem, rule="question-name", fix=f"{rename}, or run `del {name}` first")
-    if _is_in_other_cell(shell, name, text):
+    if _is_in_other_cell(shell, name, names, text):
         fix = f"{rename}; if that cell is gone, run `del {name}` first"
         raise Refused(f"another cell already asks a question named {name}", rule="question-name", fix=fix)
 
 
-def _is_in_other_cell(shell: InteractiveShell, name: str, text: str) -> bool:
+def _is_in_other_cell(shell: InteractiveShell, name: str, names: Sequence[str], text: str) -> bool:
     questions = questions_in(shell)
     if questions.running is not None or name not in shell.user_ns:
         return questions.is_in_other_cell(name)
     # Without ids, as under nbclient, only the saved notebook can tell a second cell from an edit.
-    sources = ("".join(cell.get("source", "")).strip() for cell in cells_of(Path(this_notebook())))
-    cells = (source.partition("\n") for source in sources)
-    texts = {body.strip() for line, _, body in cells if re.match(rf"%%ask\b.*\s{name}\s*\(", line)}
-    earlier_text = shell.user_ns[name].spec.params[TEXT]
-    return earlier_text != text and {earlier_text, text} <= texts
+    file = this_notebook() or notebook_name(shell).replace(f"{HEADLESS}.ipynb", ".ipynb")
+    pattern = re.compile(rf"\s*%%ask\b.*\s{name}\s*\((.*?)\).*\n((?s:.*))")
+    matches = filter(None, (pattern.match("".join(cell.get("source", ""))) for cell in cells_of(Path(file))))
+    saved = {(tuple(re.findall(r"\w+", match[1])), match[2].strip()) for match in matches}
+    earlier = shell.user_ns[name].spec
+    both = {(earlier.input_order, earlier.params[TEXT]), (tuple(names), text)}
+    return len(both) == 2 and both <= saved
 
 
 def live_graph_in(connection: Connection, shell: InteractiveShell) -> LiveGraph | None:

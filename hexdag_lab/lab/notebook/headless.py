@@ -18,6 +18,7 @@ import psutil
 
 from hexdag_lab.lab.pull.notebook_json import cells_of
 
+HEADLESS = "-headless"  #: ends the name of a notebook that only looks like a saved one
 _INJECTED = "# Parameters"  # begins the cell that papermill adds
 
 
@@ -48,7 +49,7 @@ def executed_notebook(shell: Any) -> str:
         return str(named[0])  # papermill's second notebook is its output
     if not named and len(nearby := matching(Path.cwd().glob("*.ipynb"))) == 1:
         # A notebook that exists only in memory may begin with the same cells, so this is not the file's own run.
-        return str(nearby[0].with_stem(f"{nearby[0].stem}-headless"))
+        return str(nearby[0].with_stem(nearby[0].stem + HEADLESS))
     return ""
 
 

@@ -66,6 +66,7 @@ TAKEN_BACK = (
 _TURNED_DOWN = frozenset({ProposalState.REJECTED, ProposalState.EXPIRED, ProposalState.WITHDRAWN})
 _IN_GRAPH = frozenset({ProposalState.APPLIED, ProposalState.SUPERSEDED})
 _NOT_IN_GRAPH = "its cell is not in the graph: "
+_OTHER_DATA = "the run has other data for it than its cell took; run that cell to take the data again"
 _RACES = frozenset({"running", "not-run", "blocked"})  #: checks that fail if a node has moved on meanwhile
 
 
@@ -395,11 +396,10 @@ class LiveGraph(FollowingRun):
         def left() -> float | None:
             return None if give_up is None else max(0.0, give_up - time.monotonic())
 
-        is_question = isinstance(self.shell.user_ns.get(name), asked_questions.AskedQuestion)
-        if self.only_questions and refresh and not is_question:
+        if self.only_questions and refresh and name not in self._ever:
             raise only_questions_error(name)
         with self._lock:
-            self._wanted.update([name] if refresh and not self._was_removed(name) else [])
+            self._wanted.update([name] if refresh else [])
         self.update()
         if self._asked is not None:
             wait(self.feed, partial(self._is_decided, self._asked[0], name), left(), self._needed)
@@ -412,9 +412,6 @@ class LiveGraph(FollowingRun):
             value = awaited_result(self._connection, self.run_id, name, left())
         warn_of_outdated(self.view, [name])
         return value
-
-    def _was_removed(self, name: str) -> bool:
-        return name in self.questions and name in self.sync.rewritten and name not in self.feed.state.dag
 
     def why_missing(self, name: str) -> Refused:
         """Return the error for a node whose cell is not in the graph."""
@@ -492,14 +489,14 @@ class LiveGraph(FollowingRun):
             self._wanted -= self._asked[1]
             self._asked = None
         others = approved_cells.borrowed(state, self.defined, self.shell.user_ns, self.owner, self._connection.shipping)
-        specs = [_wired_as_in(state.dag, one) for one in self.defined.values()]
         inputs = state.inputs if self._inputs is None else self._inputs.update(self.shell.user_ns)
+        reverted = {name for name, one in self.questions.items() if asked_questions.has_lost_inputs(state, one)}
+        origins = {name: one.origin[0] for name, one in self.defined.items() if name not in reverted}
+        specs = [_wired_as_in(state.dag, self.defined[name]) for name in origins]
         update_to = partial(
             graph_updates.graph_update,
             state,
-            inputs=asked_questions.with_own_inputs(
-                state, inputs, {name: one.origin[0] for name, one in self.defined.items()}
-            ),
+            inputs=asked_questions.with_own_inputs(state, inputs, origins),
             merged=self._merged,
             renewed=others.renewed,
             agreed=self._agreed,
@@ -511,6 +508,7 @@ class LiveGraph(FollowingRun):
         self._agreed.update(found.agreed)
         behind = others.behind | {name: one.problem for name, one in self.defined.items() if one.problem}
         behind |= {name: f"nothing fills its parameter {param!r}" for name, param in found.waiting.items()}
+        behind |= {name: _OTHER_DATA for name in reverted if name in state.dag}
         problem = "\n".join(
             f"{name} stays as it is: {one.problem}" for name, one in self.defined.items() if one.problem
         )
@@ -552,8 +550,10 @@ class LiveGraph(FollowingRun):
         )
 
     def _merged(self, past: history.Divergence, cell: NodeSpec) -> NodeSpec | None:
-        """Return the node for a cell that differs from the graph. A removed question comes back if its cell runs."""
-        if cell.name in self.questions and cell.name in self._wanted and past.approved is None:
+        """Return the node for a cell that differs from the graph.
+
+        A question whose cell runs comes back if it was removed, and gets the names in its brackets again."""
+        if cell.name in self.questions and (past.approved is None or past.approved.inputs != cell.inputs):
             return cell
         return approved_cells.merged(past, cell, self._connection.shipping)
 

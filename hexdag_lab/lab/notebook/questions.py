@@ -11,7 +11,7 @@ from hexdag_lab.core.dag.asked import own_inputs
 from hexdag_lab.core.dag.followers import followers
 from hexdag_lab.core.dag.node import Node, NodeSpec
 from hexdag_lab.core.machine.history import revisions_of
-from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.state import RunState, Version
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.lab.connection.connection import Connection
 from hexdag_lab.lab.kernel import deleted_cells
@@ -35,13 +35,14 @@ class AnsweringRun(Protocol):
 class AskedQuestion(Node[..., Any]):
     """The node that `%%ask` leaves in a variable. `result()` waits for its value, and `explanation()` for its words."""
 
-    def __init__(self, spec: NodeSpec, inputs: Mapping[str, ValueRef], run: AnsweringRun) -> None:
+    def __init__(self, spec: NodeSpec, inputs: Mapping[str, ValueRef], run: AnsweringRun, version: int) -> None:
         options = {field: getattr(spec, field) for field in ("name", "params", "agent", "inputs", "version")}
         super().__init__(spec.fn, options)
         self.__doc__ = type(self).__doc__
         self._made = spec
         self._inputs = inputs
         self._run = run
+        self._version = version  # of the run when the cell ran
 
     def result(self, timeout: float | None = None) -> Any:
         """Wait for the answer, and return its value for the data that the question's cell last took.
@@ -50,7 +51,7 @@ class AskedQuestion(Node[..., Any]):
             timeout: The maximum number of seconds to wait.
 
         Raises:
-            RunFailed: If the question, or a node that it needs, has failed.
+            HexdagError: If the question, or a node that it needs, has failed.
             TimeoutError: After `timeout` seconds.
         """
         connection, run_id = self._run._connection, self._run.id
@@ -141,6 +142,18 @@ def watch_cells(shell: InteractiveShell) -> None:
     if questions.cell_ended not in shell.events.callbacks["post_run_cell"]:
         shell.events.register("pre_run_cell", cell_begins)
         shell.events.register("post_run_cell", questions.cell_ended)
+
+
+def has_lost_inputs(state: RunState, question: AskedQuestion) -> bool:
+    """Whether the run has had what a question's cell last took, and has other data for it now, as after a revert."""
+
+    def has_inputs(version: Version) -> bool:
+        spec = version.dag.nodes.get(question.name)
+        is_wired = spec is not None and spec.inputs == question.spec.inputs
+        return is_wired and question._inputs.items() <= version.inputs.items()
+
+    versions = [version for version in state.versions if version.number >= question._version]
+    return any(map(has_inputs, versions)) and not has_inputs(versions[-1])
 
 
 def with_own_inputs(

@@ -94,6 +94,11 @@ class NodeHistory(NamedTuple):
         return [state for state in self.states[self.renewed :] if state.in_file]
 
     @property
+    def is_question(self) -> bool:
+        """Whether the file has last defined it by `%%ask`, which alone gives a task an order of its inputs."""
+        return bool(self.given and self.given[-1].spec.input_order)
+
+    @property
     def upstreams(self) -> set[str]:
         """The nodes that it depends on in the end. One of a node's `outputs` stands for that node."""
         dag = self.last.version.dag

@@ -94,6 +94,9 @@ def _pull_nodes(connection: Connection, state: RunState, target: Path, *, check:
     notebook = next((path for path in (target, *partners) if path.suffix.lower() == ".ipynb"), None)
     earlier = stored_functions(connection.shipping)
     nodes = histories(state, notebook=notebook is not None, earlier=earlier, user=connection.owner.id)
+    questions = [one for one in nodes.values() if notebook is not None and one.is_question]
+    for question in questions:  # its cell stays a question, until its owner takes the code
+        del nodes[question.name]
     scripts = [path for path in partners if target == notebook and path.suffix == ".py"]
     merges, edits = list[Merged](), dict[str, _Edit]()
     for path in (target, *scripts):
@@ -114,6 +117,8 @@ def _pull_nodes(connection: Connection, state: RunState, target: Path, *, check:
     notes = [note for merged in merges for note in merged.notes]
     notes += [f"{name} has a value that {who} set by hand, which cannot be written to a file" for name, who in by_hand]
     left_out = [f"{name} is not pulled: {why}" for merged in merges for name, why in merged.left_out.items()]
+    edited = (one.name for one in questions if one.removed or one.last.spec.params != one.given[-1].spec.params)
+    left_out += [f"{name} is not pulled: the run has removed or reworded it; edit its %%ask cell" for name in edited]
     left_out += [text for merged in merges for text in merged.unapproved]
     if str(target) in edits:
         remarks = left_out if target == notebook else notes  # Jupyter itself updates the notebook of a script

@@ -155,6 +155,11 @@ class FollowedRuns:
                     if self._busy(feed.state):
                         self._opened(run, feed.state)
 
+    async def is_within_step(self, run: str, state: RunState, events: Sequence[AnyEvent]) -> bool:
+        """Whether the leader has written the next event together with these. Rows are published one by one."""
+        row = await self._journal.row(run, state.seq + 1)
+        return row is not None and folded(run, state, [row])[1][0].at == events[-1].at
+
     def seqs(self) -> dict[str, int]:
         """The number of events seen here, for each active run that somebody looks at."""
         with self._lock:

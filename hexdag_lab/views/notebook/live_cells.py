@@ -10,7 +10,6 @@ from IPython.display import display
 
 from hexdag_lab.core.base.safe_text import safe
 from hexdag_lab.core.base.wording import spell_cost
-from hexdag_lab.core.dag.asked import is_question
 from hexdag_lab.core.dag.code.source.literals import literal
 from hexdag_lab.core.dag.code.source.text_nodes import own_params
 from hexdag_lab.core.dag.node import SOURCE, NodeSpec
@@ -102,8 +101,6 @@ class LiveCells:
             if not self._is_template(name):
                 yield f"{name} waits: nothing fills its parameter {param!r}"
         for name in sync.undefined:
-            if name in self._graph.shell.user_ns and name in view.dag and is_question(view.dag.nodes[name]):
-                continue  # its code was taken, and its cell now computes the value
             yield f"no cell defines {name}; it stays in the graph, and {self._run}.remove({name!r}) removes it"
         for name, spec in sorted(view.dag.nodes.items()):
             if name in sync.proposed and name not in self._displays.offers.nodes(view.state):
@@ -112,7 +109,9 @@ class LiveCells:
             yield f"{text} changes nothing, because it returns a new node; assign the result, as in wired = {text}"
         for name in sync.rewritten:
             node = defined[name].spec.code.name if name in defined else name
-            if name in view.dag:
+            if name in self._graph.questions:
+                yield f"{name} answers an approved question, not the one in its cell; edit that cell to ask it again"
+            elif name in view.dag:
                 yield (
                     f"{name} uses the approved version, not the one in its cell: "
                     f"print({self._run}.source({name!r})) shows it, {self._run}.reload({node}) switches to the cell"

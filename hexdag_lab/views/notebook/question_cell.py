@@ -126,7 +126,7 @@ class _QuestionCell:
         """Bring both outputs up to date. Return whether the picture was sent."""
         state = view.state
         rec = state.nodes.get(self._name)
-        basis = rec, state.version, state.open, state.status
+        basis = rec, state.version, state.open, state.status, view.behind
         if rec is not None and rec.state in SETTLED and not state.open and basis == self._drawn_from:
             return False  # most cells of a notebook are at rest while one question is worked on
         self._drawn_from = basis

@@ -251,3 +251,16 @@ def test_a_process_is_not_started_beside_a_notebook_that_leads_for_itself(store:
         with pytest.raises(hx.LabInUse, match="leads this lab, and does not serve others"):
             process(store)
         other.kill()
+
+
+@pytest.mark.slow
+def test_no_agent_is_asked_about_a_change_that_needs_no_vote(store: str) -> None:
+    asked: list[str] = []
+    with process(store) as lab:
+        lab.add_agent(hx.Agent("planner"))
+        lab.add_agent(hx.Agent("voter", vote=lambda context: asked.append(context.proposal.by) or True))
+        run = lab.start(hx.Dag.of(), policy="solo")
+        assert run.propose(run.dag.add_node(hx.NodeSpec("one", one))).state == "APPLIED"
+        run.propose(run.dag.add_node(hx.NodeSpec("two", lambda: 2)), by="planner")
+        until(lambda: "planner" in asked)
+    assert asked == ["planner"]

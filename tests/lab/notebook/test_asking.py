@@ -1,11 +1,15 @@
 """A notebook of questions behaves like a notebook."""
 
+import json
+
 import pytest
 from IPython.core.error import UsageError
 
 import hexdag_lab as hx
 from hexdag_lab.lab.notebook import live_graph
+from hexdag_lab.views.model.finding import finding_of
 from tests.agents.computing.kit import COMPUTES
+from tests.judge.plain_files.samples import notebook_text
 from tests.lab.notebook.asking_kit import DOUBLE, PATIENCE, TOTAL, team  # noqa: F401
 
 pytestmark = [*COMPUTES, pytest.mark.slow]
@@ -257,6 +261,44 @@ def test_a_removed_question_comes_back_only_when_its_cell_runs(asking):
     assert asking.get(f"list({RUN}.dag)") == []
     asking.cell(TOTAL)
     assert asking.get("total.result()") == 6
+
+
+@pytest.mark.parametrize("edit", [TOTAL, "%%ask total(other)\nCompute <sum(other)>"], ids=["data", "names"])
+def test_a_revert_stays_with_a_warning_until_the_cell_runs_again(asking, edit):
+    asking.cells("run = lab.live()", TOTAL, "total.result()", "before = run.state.version", "sales = other = [10]")
+    asking.cells(edit, "total.result()")
+    assert "nothing fills" not in asking.cell("run.revert(before).wait()")
+    value, warning = asking.read("total.result()")
+    assert (value, "other data for it than its cell took" in warning) == (6, True)
+    assert finding_of(asking.get("run.view"), "total")["remarks"][0].startswith("Stale: the run has other data")
+    asking.cell(edit)
+    assert asking.get("total.result()") == 10
+
+
+def test_after_a_revert_of_its_text_the_advice_asks_the_question_again(asking):
+    edit = TOTAL.replace("sum", "max")
+    asking.cells("run = lab.live()", TOTAL, "total.result()", "before = run.state.version", edit, "total.result()")
+    assert "edit that cell to ask it again" in asking.cell("run.revert(before).wait()")
+    asking.cell(f"{edit}, please")
+    assert asking.get("total.result()") == 3
+
+
+def test_a_question_gives_its_result_although_its_variable_was_overwritten(asking):
+    asking.cells(TOTAL, "question = total", "total = total.result()")
+    assert asking.get("question.result()") == 6
+
+
+def test_a_pull_into_the_notebook_leaves_its_questions_and_brings_the_other_changes(asking, tmp_path):
+    cells = ["run = lab.live()", TOTAL, "@hx.node\ndef scaled(total, factor=1):\n    return total * factor"]
+    file = tmp_path / "work.ipynb"
+    file.write_text(notebook_text(cells))
+    asking.cells(*cells, "scaled.result()", "run.set_params(scaled, {'factor': 5}).wait()", "run.unfollow()")
+    asking.cell("run.pull('work.ipynb')")
+    pulled = ["".join(cell["source"]) for cell in json.loads(file.read_text())["cells"]]
+    assert pulled == [*cells[:2], cells[2].replace("=1", "=5")]
+    asking.cell("run.set_params(total, {'task': 'Compute <1>'}).wait()")
+    with pytest.warns(UserWarning, match="total is not pulled"):
+        asking.get("run").pull("work.ipynb")
 
 
 def test_a_question_whose_cell_is_deleted_stays_and_frees_its_name(asking):

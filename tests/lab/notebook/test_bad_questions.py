@@ -127,6 +127,14 @@ def test_without_ids_the_saved_notebook_tells_a_second_cell_from_an_edit(asked, 
     assert "min" in question_of(asked)
 
 
+def test_a_notebook_that_nbclient_has_read_cannot_ask_one_text_twice_with_other_names(asked, tmp_path, monkeypatch):
+    monkeypatch.setenv("JPY_SESSION_NAME", str(tmp_path / "work-headless.ipynb"))
+    cells = [TOTAL, TOTAL.replace("total(sales)", "total(sales, returns)")]
+    (tmp_path / "work.ipynb").write_text(json.dumps({"cells": [{"cell_type": "code", "source": c} for c in cells]}))
+    with pytest.raises(UsageError, match="another cell"):
+        asked.cells("returns = [1]", cells[1])
+
+
 def test_a_question_cannot_take_one_below_it(asked):
     asked.cell(DOUBLE)
     with pytest.raises(UsageError, match="total cannot take double, which needs total"):
