@@ -109,7 +109,7 @@ def finding_of(view: RunView, node: str) -> NodeFinding:
         return finding
 
     finding["result"] = [remark(HIDDEN)] if finding["is_hidden"] else _result(view, node, rec) or [remark(NO_PREVIEW)]
-    if cause := why_outdated(state, node, {}):
+    if cause := why_outdated(state, node, view.behind):
         finding["remarks"].insert(0, f"Stale: {safe(cause)}")
     if approved is not None:
         _add_reviews(finding, view, approved)
