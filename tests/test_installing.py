@@ -198,6 +198,7 @@ def test_a_plain_installation_runs_the_demos(source: str, wheel: Path, home: Pat
     text = output_of(programs, home, "demo", "--yes")
     assert "The demo has killed the worker" in text
     assert "The goal is met" in text
+    assert "needs the extra llm" in text
     text = output_of(programs, home, "demo", "desk", "--yes")
     assert "The demo has killed the worker" in text
     assert "10 writes, 0 repeated" in text

@@ -347,7 +347,7 @@ def shoot_one_cell(browser: Browser) -> None:
 def shoot_calls(browser: Browser) -> None:
     """Dana opens the item that has failed, and reads what the model has answered. Its answers are scripted."""
     with scripted_model(scene_cells.rate_paper), dashboard(scene_cells.PAPERS) as address:
-        page = open_page(browser, f"{address}&page=Run&run=research", height=750)
+        page = open_page(browser, f"{address}&page=Run&run=research", height=850)
         press(page, "✕ read")
         page.get_by_role("table", name="Items of read").locator("tbody tr").first.click()
         page.get_by_role("region", name="Conversation").wait_for()

@@ -69,7 +69,8 @@ def drop_widgets(notebook: nbformat.NotebookNode) -> None:
             output.data.pop(WIDGET, None)
             if "text/html" in output.data:
                 output.data["text/html"] = SCRIPT.sub("", output.data["text/html"])
-            if not any(output.data.values()):
+            # nbval compares the outputs of a question, and counts the empty ones too.
+            if not any(output.data.values()) and not cell.source.startswith("%%ask"):
                 cell.outputs.remove(output)
 
 

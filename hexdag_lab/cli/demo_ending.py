@@ -52,11 +52,11 @@ def cancel_unless_ended(run: Run) -> None:
             Run.cancel(run, reason="the demo has ended").wait(CANCEL_SECONDS)
 
 
-def free_run_id(lab: Lab, wanted: str | None) -> str:
+def free_run_id(lab: Lab, wanted: str | None, prefix: str = "run") -> str:
     """Return the id of a demo's run. It is settled first, so that a taken one is refused before any work."""
     taken = {row.id for row in lab.runs()}
     if wanted is None:  # the lab itself would also count the run of a notebook's fix
-        names = (f"run-{number}" for number in itertools.count(1))
+        names = (f"{prefix}-{number}" for number in itertools.count(1))
         return next(name for name in names if name not in taken)
     if wanted in taken:
         raise Refused(f"run {wanted} already exists", rule="run-exists", fix="choose another --run-id")

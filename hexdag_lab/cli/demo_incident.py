@@ -1,9 +1,10 @@
-"""`hexdag-lab demo` from start to end: a team investigates an outage, and a person settles its one dispute."""
+"""`hexdag-lab demo`: a team investigates an outage, a person settles its dispute, and an analyst answers."""
 
 from __future__ import annotations
 
 import argparse
 import json
+import os
 import sys
 import tempfile
 from collections.abc import Callable
@@ -31,6 +32,7 @@ from hexdag_lab.views.model.wording import clean
 from hexdag_lab.views.render.terminal import say
 from hexdag_lab.views.session.dashboard_process import DashboardProcess
 
+from .demo_answer import AGENTS, show_answer
 from .demo_ending import cancel_unless_ended, free_run_id, offer_dashboard, open_lab, program, say_where_the_lab_is
 from .demo_pager import DemoPager
 from .demo_vote import UserVote, print_ballots
@@ -47,8 +49,9 @@ def run_demo(options: argparse.Namespace) -> None:
     asks = sys.stdin.isatty() and console.is_terminal and not options.yes
     pager = DemoPager(console, waits=asks)
     options.continues = "start the demo again for a new run"  # its agents and its server end with this process
-    if (options.owner or login()) in (*incident.TRUST, "planner", "writer"):  # that agent would take the person's seat
-        options.owner = "you"
+    if (options.owner or login()) in (*incident.TRUST, "planner", "writer", *AGENTS):
+        options.owner = "you"  # or that agent would take the person's seat
+    os.environ.setdefault("PYDANTIC_AI_NO_BANNER", "1")  # its banner would fill the screen, and look for updates
     with ExitStack() as stack:
         server = stack.enter_context(ScriptedEndpoint(outage.answer))
         monitoring = outage.Monitoring(stack.enter_context(tempfile.TemporaryDirectory(prefix="hexdag-outage-")))
@@ -79,6 +82,7 @@ def run_demo(options: argparse.Namespace) -> None:
         demo.settle_clash(UserVote(lab.owner.id, pager, address, asks, waits_for_browser))
         demo.kill_worker(has_own_workers=options.pool == "dask")
         demo.show_goal()
+        show_answer(lab, pager, stack)
 
         with pager.step():
             _say_what_is_next(options.store, console)

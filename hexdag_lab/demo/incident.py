@@ -1,4 +1,4 @@
-"""The demo's incident: the steps of an investigation, and a team that grows its graph while it runs."""
+"""The demo's incident: the nodes of an investigation, and a team that grows its graph while it runs."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ REMEDIES = {"sre": "roll back", "dba": "add an index"}  #: these two clash
 REPORT = "write_report"
 
 
-# -- The steps. A parameter gets the result of the node, or the input, with its name.
+# -- The nodes. A parameter gets the result of the node, or the input, with its name.
 
 
 def alert() -> str:
@@ -123,8 +123,8 @@ def watch(name: str, event: AnyEvent, context: Context) -> Changeset | None:
         return None
     if event.node == "alert":
         service = SERVICES[name]
-        steps = Dag.of(*(NodeSpec(step.__name__, step, params={"service": service}) for step in (logs, diagnose)))
-        change = context.change().add_subgraph("alert", steps, name=service)
+        nodes = Dag.of(*(NodeSpec(work.__name__, work, params={"service": service}) for work in (logs, diagnose)))
+        change = context.change().add_subgraph("alert", nodes, name=service)
         return change.add_edge(f"{service}_diagnose", "root_cause").because("it is mine", title=f"Examine {service}")
     if event.node == "checkout_diagnose" and name in REMEDIES:
         action = REMEDIES[name]

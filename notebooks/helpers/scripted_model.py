@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import calendar
 import os
 import re
 from typing import Any
@@ -100,7 +101,7 @@ def _plan(prompt: str) -> dict[str, Any]:
     if "Changes are requested by dana" not in prompt:
         return {"reason": "each maker's page is now read and summed up first", "steps": steps}
     steps.append(_add("list_prices", "new4", notes="new2"))
-    return {"reason": "a further step lists the prices", "steps": steps}
+    return {"reason": "a further node lists the prices", "steps": steps}
 
 
 def _shorten(prompt: str) -> dict[str, Any]:
@@ -147,6 +148,60 @@ def _research(prompt: str) -> ToolCall | str:
         price = f"{0.9 * dollars:,.0f} euros" if "in euros" in prompt else f"{dollars:,} dollars"
         lines.append(f"{maker}: {price} ({maker.lower()}.example)")
     return "\n".join(lines)
+
+
+# -- Ask about your data
+
+RAIN = """\
+import matplotlib.pyplot as plt
+
+
+def rain(days):
+    dates = days["date"].dt
+    totals = days.groupby([dates.year.rename("year"), dates.month.rename("month")])["precipitation"].sum()
+    millimetres = totals.groupby("month").mean().round().astype(int)
+    chart, axes = plt.subplots(figsize=(5, 3), layout="constrained")
+    millimetres.plot.bar(ax=axes, rot=0, ylabel="mm")
+    return {"chart": chart, "table": millimetres.to_frame("mm")}
+"""
+WET_DAYS = """\
+def wet_days(rain, days):
+    month = rain["table"]["mm"].idxmax()
+    amounts = days.loc[days["date"].dt.month == month, "precipitation"]
+    return {"month": int(month), "days": len(amounts), "wet": int((amounts > 0).sum())}
+"""
+
+
+def weather_team(prompt: str) -> Any:
+    """Play the reviewer, and the analyst, who first adds up the years. Its words take their numbers from its result."""
+    if prompt.startswith("You review"):
+        return _review_answer(prompt)
+    _, sent_back, latest = prompt.rpartition("Your answer was sent back")
+    _, has_tried, result = latest.rpartition(" returns:")
+    if "def wet_days" in prompt:
+        return _explain_wet_days(result) if has_tried else ToolCall("python", {"code": WET_DAYS})
+    if has_tried:
+        return _explain_rain(result)
+    return ToolCall("python", {"code": RAIN if sent_back else RAIN.replace(".mean()", ".sum()")})
+
+
+def _review_answer(prompt: str) -> dict[str, str]:
+    if "def wet_days" in prompt:
+        return {"reason": "It counts each day of that month once.", "decision": "approve"}
+    if ".mean()" in prompt:
+        return {"reason": "Each month is now the mean of its years.", "decision": "approve"}
+    return {"reason": "This adds up all years. For an average year, take their mean.", "decision": "request_changes"}
+
+
+def _explain_rain(result: str) -> str:
+    rows = re.findall(r"^(\d+),(\d+)$", result, re.MULTILINE)
+    (least, driest), *_, (most, wettest) = sorted((int(mm), calendar.month_name[int(month)]) for month, mm in rows)
+    return f"**{wettest} is the wettest month,** with {most} mm in an average year. {driest} gets only {least} mm."
+
+
+def _explain_wet_days(result: str) -> str:
+    month, days, wet = (int(_find(rf"{key}\W+(\d+)", result)) for key in ("month", "days", "wet"))
+    return f"Rain or snow fell on **{wet} of {days} days** in {calendar.month_name[month]}."
 
 
 def _find(pattern: str, text: str) -> str:

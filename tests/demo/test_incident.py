@@ -7,8 +7,9 @@ import signal
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.demo import outage
+from hexdag_lab.demo import outage, revenue
 from hexdag_lab.testing.endpoint import ScriptedEndpoint
+from hexdag_lab.worker.sandbox.confine import obstacle
 from tests.cli.conftest import shell
 from tests.demo.terminals import read_on, reader, words
 
@@ -75,3 +76,42 @@ def test_ctrl_c_leaves_nothing_to_decide(shell):
     assert demo.end() == 130
     assert "Traceback" not in demo.shown
     assert "no open proposals" in shell("inbox")
+
+
+@pytest.mark.process
+@pytest.mark.skipif(bool(obstacle()), reason="this machine has no sandbox")
+def test_an_answer_is_sent_back_and_its_corrected_code_runs_on_new_data_without_a_model(shell, monkeypatch):
+    server = revenue.start_server()
+    monkeypatch.setattr(revenue, "start_server", lambda: server)
+    text = words(shell(*INLINE, "--owner", "reviewer"))
+    assert "both models are scripted" in text
+    assert 'reviewer sends it back: "Order 2 has two refunds' in text
+    assert "Answer 2 returns 850 in place of 1,350: def revenue(orders, refunds): + refunds =" in text
+    assert f"March: the result is 850, after {len(server.asked)} model calls." in text
+    assert "April: the result is 910, after 0 model calls." in text
+    with reader(shell) as lab:
+        answers = [proposal.proposed_answer for proposal in lab.open_run("march-1").proposals.values()]
+        assert [answer.review.approvers for answer in answers] == [(), ("reviewer",)]
+        assert all(f"${answer.result:,}." in answer.words for answer in answers)
+        for run, tables in {"march-1": revenue.MARCH, "april-1": revenue.APRIL}.items():
+            expected = tables["orders"]["amount"].sum() - tables["refunds"]["refund"].sum()
+            assert lab.open_run(run).result("revenue") == expected
+
+
+@pytest.mark.parametrize(
+    ("obstacle_text", "reason"),
+    [
+        ("this is Darwin; pass sandbox=False", "this is Darwin."),
+        ("", "an agent with a language model needs the extra llm"),
+    ],
+)
+def test_without_a_sandbox_or_the_extra_the_demo_leaves_the_answer_out_and_says_why(
+    shell, monkeypatch, obstacle_text, reason
+):
+    monkeypatch.setattr("hexdag_lab.cli.demo_answer.obstacle", lambda: obstacle_text)
+    monkeypatch.setattr("hexdag_lab.agents.model_config.find_spec", lambda package: None)
+    text = words(shell(*INLINE))
+    assert f"sends it back The demo leaves this part out, because {reason}" in text
+    assert "More demos" in text
+    with reader(shell) as lab:
+        assert [run.id for run in lab.runs()] == ["run-1"]

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from IPython.core.inputtransformer2 import TransformerManager
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
@@ -30,7 +31,8 @@ def cells_of(tutorial: Path) -> list[dict[str, Any]]:
 
 
 def code_of(tutorial: Path) -> str:
-    return "\n".join("".join(cell["source"]) for cell in cells_of(tutorial) if cell["cell_type"] == "code")
+    sources = ("".join(cell["source"]) for cell in cells_of(tutorial) if cell["cell_type"] == "code")
+    return "\n".join(map(TransformerManager().transform_cell, sources))  # magics become calls
 
 
 def outputs_of(tutorial: Path) -> list[dict[str, Any]]:
