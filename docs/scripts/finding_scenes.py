@@ -99,7 +99,8 @@ lab = hx.Lab(pool="inline", store="memory://", owner="dana")
 lab.add_agent(hx.HumanAgent("marie"))
 for name in ("linguist", "translator", "referee", "legal", "editor"):
     lab.add_agent(hx.Agent(name, does="Works on the catalogue", run=work))
-run = lab.start(dag, goal="Publish the spring catalogue in six languages", run_id="catalogue", tool_policy=hx.Owners({"*": "marie"}))
+goal = "Publish the spring catalogue in six languages"
+run = lab.start(dag, goal=goal, run_id="catalogue", tool_policy=hx.Owners({"*": "marie"}))
 while calls := run.wait_for_inbox():
     for call in calls:
         if call.step.node == "publish_dutch":

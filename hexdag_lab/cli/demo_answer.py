@@ -8,10 +8,14 @@ from difflib import ndiff
 from rich.console import Console
 from rich.text import Text
 
-import hexdag_lab as hx
+from hexdag_lab.agents import Agent
 from hexdag_lab.agents.model_config import MissingExtra, check_extra
 from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.tasks import task
 from hexdag_lab.demo import incident, revenue
+from hexdag_lab.lab import Lab
+from hexdag_lab.lab.proposal import ProposalHandle
 from hexdag_lab.views.render.terminal import diff, say
 from hexdag_lab.worker.sandbox.confine import obstacle
 
@@ -22,19 +26,21 @@ AGENTS = ("analyst", "reviewer")
 NODE = "revenue"
 
 
-def show_answer(lab: hx.Lab, pager: DemoPager, stack: ExitStack) -> None:
+def show_answer(lab: Lab, pager: DemoPager, stack: ExitStack) -> None:
     """Ask a question in a run of its own, and fork that with new tables. What is printed is read from both runs."""
     pager.heading("6. An analyst answers with code, and a reviewer sends it back")
     if reason := _why_impossible():
         with pager.step() as console:
             say(console, f"The demo leaves this part out, because {reason}.")
         return
+    from hexdag_lab.llm import LLMAgent  # needs the extra
+
     server = stack.enter_context(revenue.start_server())
     for name in incident.TRUST:  # their scripts would approve any answer, so agents without a vote replace them
-        lab.add_agent(hx.Agent(name))
+        lab.add_agent(Agent(name))
     for name in AGENTS:
-        lab.add_agent(hx.LLMAgent(name, model=name, url=server.url, python=name == "analyst"))
-    question = hx.Dag.of(hx.task("analyst", revenue.QUESTION, name=NODE))
+        lab.add_agent(LLMAgent(name, model=name, url=server.url, python=name == "analyst"))
+    question = Dag.of(task("analyst", revenue.QUESTION, name=NODE))
     march = lab.start(question, revenue.MARCH, free_run_id(lab, None, "march"))
     stack.callback(cancel_unless_ended, march)
     with pager.step() as console:
@@ -65,7 +71,7 @@ def _why_impossible() -> str:
     return ""
 
 
-def _print_answer(console: Console, proposal: hx.ProposalHandle) -> None:
+def _print_answer(console: Console, proposal: ProposalHandle) -> None:
     answer = proposal.proposed_answer
     assert answer is not None
     earlier = answer.earlier or answer
