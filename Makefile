@@ -34,7 +34,7 @@ help:
 	@printf '\nLess often:\n'
 	@awk -F ':.* ## ' '/^[a-z-]+:.* ## / { printf "  %-19s %s\n", $$1, $$2 }' Makefile
 
-demo: ### a team investigates an incident, and you settle its dispute; also ARGS=desk, research or notebook
+demo: ### a team investigates an incident, and an analyst answers with code; also ARGS=desk, research or notebook
 	@sh .ci/bootstrap .venv-demo
 	@.venv-demo/bin/hexdag-lab demo $(ARGS)
 
