@@ -73,7 +73,7 @@ def present_answer_text(answer: CodeAnswer, outcome: str, *, works: bool) -> lis
         f"The present code:\n{framed_whole(answer.source, 'you')}\n{outcome}",
     ]
     if works:
-        parts.append("If that code should stay, define nothing, and reply in words alone.")
+        parts.append("If that code should stay, ignore the request to define a function, and reply in words alone.")
     if answer.actions:
         actions = framed_whole("\n".join(answer.actions), "you")
         parts.append(f"You have already taken these actions. Do not repeat them:\n{actions}")
