@@ -207,6 +207,19 @@ def test_an_executed_notebook_has_the_answer_of_its_last_cell_and_nbval_agrees(t
     assert done.returncode == 0, done.stdout
 
 
+def test_an_executed_cell_has_the_answer_for_data_that_came_while_its_code_was_running(tmp_path, models):
+    import nbformat
+    from nbclient import NotebookClient
+
+    slow_code = "import time\ndef half(total, sales):\n    time.sleep(2)\n    return total + len(sales)\n"
+    models.answers["half"] = [python(slow_code), "That is the sum."]
+    questions = [ASK_TOTAL, "%%ask half(total, sales)\nAdd the number of rows."]
+    texts = [models.first_cell('store="memory://"'), DATA, *questions, "sales = pd.concat([sales, sales])", *questions]
+    notebook = nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(text) for text in texts])
+    NotebookClient(notebook, resources={"metadata": {"path": tmp_path}}).execute()
+    assert "694" in str(notebook.cells[-1].outputs)
+
+
 def test_a_terminal_prints_how_to_get_the_answer_and_later_the_answer(tmp_path, models):
     cells = [models.first_cell(), DATA, ASK_TOTAL, "total.result();", "print('again')", ASK_TOTAL]
     program = (

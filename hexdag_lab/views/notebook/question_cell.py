@@ -87,7 +87,12 @@ def _await_answer(run: Run, name: str) -> None:
         has_ended = not why_not_asked(state, name) and state.nodes[name].state in SETTLED
         return has_ended or waiting.is_at_standstill(state)
 
-    waiting.wait(run.feed, has_stopped, None, waiting.people_only, is_enough=lambda _: True, mentions_rejections=False)
+    wait = partial(
+        waiting.wait, awaited_people=waiting.people_only, is_enough=lambda _: True, mentions_rejections=False
+    )
+    wait(run.feed, has_stopped, None)
+    # Code that was running on earlier data may finish first. Reading `run.feed` then starts it with the new data.
+    wait(run.feed, has_stopped, None)
     waiting.await_previews(run.feed, [name])
 
 
