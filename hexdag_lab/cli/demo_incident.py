@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import argparse
 import json
-import os
 import sys
 import tempfile
 from collections.abc import Callable
@@ -51,7 +50,6 @@ def run_demo(options: argparse.Namespace) -> None:
     options.continues = "start the demo again for a new run"  # its agents and its server end with this process
     if (options.owner or login()) in (*incident.TRUST, "planner", "writer", *AGENTS):
         options.owner = "you"  # or that agent would take the person's seat
-    os.environ.setdefault("PYDANTIC_AI_NO_BANNER", "1")  # its banner would fill the screen, and look for updates
     with ExitStack() as stack:
         server = stack.enter_context(ScriptedEndpoint(outage.answer))
         monitoring = outage.Monitoring(stack.enter_context(tempfile.TemporaryDirectory(prefix="hexdag-outage-")))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import os
 from importlib import import_module
 
 from hexdag_lab.agents.model_config import EXAMPLE, Endpoint
@@ -46,6 +47,7 @@ def add(commands: Commands) -> None:
 
 
 def _demo(options: argparse.Namespace) -> int:
+    os.environ.setdefault("PYDANTIC_AI_NO_BANNER", "1")  # its banner would fill the screen, and look for updates
     name = options.name or _implied_name(options)
     if options.seed is not None and name != "notebook":
         raise ValueError(f"the {name} demo has nothing random; leave out --seed")
