@@ -1,4 +1,4 @@
-"""How an `LLMAgent` votes on the answer of an agent that computes. It sees the answer, and nothing of the graph."""
+"""How an `LLMAgent` votes on the answer of an agent that computes. It sees that answer, and those that it builds on."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from functools import partial
 from hexdag_lab.agents.answers import AnswerBallot
 from hexdag_lab.agents.data_text import pictures_in, value_text
 from hexdag_lab.agents.model_config import Mind, ModelQuestion
-from hexdag_lab.agents.prompt_context import framed_whole
+from hexdag_lab.agents.prompt_context import framed_lines, framed_whole
 from hexdag_lab.agents.shown_pictures import ShownPicture
 from hexdag_lab.agents.whole_inputs import WholeInputs
 from hexdag_lab.core.base.secrets import masked_words
@@ -20,6 +20,7 @@ from hexdag_lab.runtime.publish.proposed_answer import ProposedAnswer
 from .asking import ask_about, goal_text, link_of
 
 _log = logging.getLogger(__name__)
+ABOVE_TOKENS = 2000  #: for the code of all answers above, and again for their words
 INSTRUCTIONS = """You review another agent's answer to a question about data: a function, its result, and a few words.
 The lab has run the function on the inputs, so the result is real. The function will run again on new data.
 Approve if the code computes what is asked, and the result bears out the words. Ask for changes if the code has a
@@ -45,6 +46,7 @@ async def vote_on_answer(mind: Mind, context: Context) -> Ballot:
     prompt = [goal_text(mind, goal)] if goal or mind.goal else []
     prompt.append(f"The question: {framed_whole(answer.question, answer.node)}")
     prompt += [f"A note on it, which the answer has to follow: {framed_whole(note, 'note')}" for note in answer.notes]
+    prompt += _answers_above(answer)
     prompt += _earlier_objections(answer)
     prompt += [f"{title}:\n{framed_whole(text, author)}" for title, text in parts.items() if text]
     prompt.append(f"The words:\n{framed_whole(answer.words, author)}")
@@ -68,6 +70,18 @@ def _read_result(answer: ProposedAnswer) -> tuple[str, tuple[ShownPicture, ...]]
         return "There is none yet, because an input has changed. Judge the code.", ()
     result = answer.result
     return masked_words(value_text(result)), tuple(ShownPicture(picture.png) for picture in pictures_in(result))
+
+
+def _answers_above(answer: ProposedAnswer) -> list[str]:
+    """Say how the inputs were made. A question that follows up on an answer cannot be judged without that."""
+    parts = []
+    for above in answer.above:
+        tokens = ABOVE_TOKENS // len(answer.above)
+        code, words = (framed_lines(text, above.node, tokens) for text in (above.source, above.words))
+        caveat = ", which were written for an earlier result" if above.is_stale else ""
+        parts.append(f"The input {above.node} comes from this earlier answer, which is not under review:\n{code}")
+        parts.append(f"The words of that answer{caveat}:\n{words}")
+    return parts
 
 
 def _earlier_objections(answer: ProposedAnswer) -> list[str]:

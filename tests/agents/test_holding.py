@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.views.model.finding import finding_line
 from tests.agents.conftest import NEEDS_MODELS, Serve
 from tests.runtime.kit import until
 
@@ -41,6 +42,7 @@ def test_the_next_node_waits_for_the_agent_and_for_the_persons_vote(pool: Any) -
         run = lab.start(DAG)
         (proposal,) = until(lab.inbox)
         until(lambda: proposal.id in run.why("report"))
+        assert finding_line(run.view, "report")["text"] == "waits for the vote on a change that scout has proposed"
         proposal.vote("dana", "approve")
         assert run.wait(60)["report"] == ["deep"]
 

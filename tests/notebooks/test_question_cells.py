@@ -130,7 +130,7 @@ def test_the_cell_says_what_it_waits_for_and_when_its_question_is_gone(page, mod
     models.answers["total"].insert(0, gate := models.gate())
     for cell in (models.first_cell(), DATA, ASK_TOTAL, ASK_HALF):
         page.run(cell)
-    assert "total" in page.question(node="half", state="waiting")["waits"]
+    assert page.question(node="half", state="waiting")["waits"] == "waits for “How many units were sold?”"
     gate.set()
     page.question(node="half", state="done")
     page.run("removal = lab.live().remove('half')")

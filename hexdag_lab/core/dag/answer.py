@@ -15,7 +15,7 @@ debugger, can run it. Only `worker.sandbox.answers` does.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import replace
+from dataclasses import field, replace
 from hashlib import sha256
 from typing import Any, NamedTuple
 
@@ -26,6 +26,7 @@ from hexdag_lab.core.base.frozen import FrozenDict
 GOAL_TASK = "answer"  #: the name of the task that a goal becomes, if no agent plans
 NEW_WORDS = "Explain the present result"  #: the note that is offered if an answer's words are stale
 REPAIR = "Repair the code, so that it works on the present data"  #: the note that is offered if the code fails
+OFFERED_NOTES = (NEW_WORDS, REPAIR)  #: they leave the question as it is, so they are not shown with it
 NO_FENCE = -1  #: marks an input that no result equals
 MAX_ANSWERS = 3  #: that agents may send back, before the owner decides
 
@@ -68,6 +69,7 @@ class CodeAnswer:
         given_in: In a fork, the run that has the conversation, and the number of its latest event at that time.
         approved_by: In a fork, who has approved it in that run.
         is_private: Whether it was given under `Lab(previews=False)`. Screens then hide its words too.
+        note_texts: The notes that the agent had read, without keys. They go with its code when that leaves the lab.
     """
 
     source: str
@@ -86,6 +88,7 @@ class CodeAnswer:
     given_in: tuple[str, int] | None = None
     approved_by: tuple[str, ...] | None = None
     is_private: bool = False
+    note_texts: tuple[str, ...] = field(default=(), kw_only=True)
 
     def is_for(self, question: str, notes: Iterable[str]) -> bool:
         """Whether it answers the question with this digest, and follows these notes."""

@@ -21,7 +21,7 @@ from hexdag_lab.agents.prompt_context import framed_whole
 from hexdag_lab.agents.whole_inputs import WholeInputs
 from hexdag_lab.core.base.errors import NoRetry, SchemaError
 from hexdag_lab.core.base.frozen import FrozenDict
-from hexdag_lab.core.base.secrets import masked_text
+from hexdag_lab.core.base.secrets import masked_text, masked_words
 from hexdag_lab.core.base.wording import shortened
 from hexdag_lab.core.dag.answer import CodeAnswer, notes_digest, steer_call, text_digest
 from hexdag_lab.core.dag.code.proposed_text.answer_function import python_name
@@ -240,6 +240,7 @@ class Analysis:
             other_tools=tuple(dict.fromkeys(tools)),
             actions=tuple(dict.fromkeys(actions)),
             reads_no_input=self._tries.reads_no_input(definition),
+            note_texts=tuple(map(masked_words, self._reader.notes)),
         )
 
 

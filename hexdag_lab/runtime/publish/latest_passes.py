@@ -126,6 +126,9 @@ class LatestPasses:
         spec = self._state.dag.nodes.get(self._node)
         if spec is not None and spec.answer is not None:  # its code takes no steps, so its agent's pass stays
             return scope
+        decided = filter(None, map(self._state.proposals.get, self._rec.decisions))
+        if any(proposal.is_answer for proposal in decided):  # nor does the attempt that fails after a rejection
+            return scope
         is_over = self._rec.state in SETTLED and self._rec.begun and scope.saved is None
         return NEW_SCOPE if is_over and scope.pass_id[0] < self._rec.fence else scope
 

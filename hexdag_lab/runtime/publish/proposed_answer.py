@@ -8,17 +8,24 @@ from typing import Any
 from hexdag_lab.core.base.errors import NotAllowed, NotFinished
 from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.dag.code.display.exported_answers import unmasked_question_of
+from hexdag_lab.core.dag.code.secrets import masked_code
 from hexdag_lab.core.dag.shown_tasks import masked_for_review
+from hexdag_lab.core.machine.answers import answers_above
 from hexdag_lab.core.machine.proposals import answer_reviews
 from hexdag_lab.core.machine.proposals.answer_reviews import AnswerReview
 from hexdag_lab.core.machine.proposals.electorate import may_vote
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.core.runs.computation import AnswerAbove
 from hexdag_lab.core.runs.run import Tried
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.serialization.preview import NONE, Preview
 
 ReadResultOf = Callable[[str, int, ValueRef], Any]
+
+
+def _without_keys(answer: AnswerAbove) -> AnswerAbove:
+    return answer._replace(source=masked_code(answer.source), words=masked_words(answer.words))
 
 
 class ProposedAnswer:
@@ -29,6 +36,7 @@ class ProposedAnswer:
         question: The task's text, or the docstring of a node with `agent=`.
         notes: The node's notes, which the answer has to follow.
         inputs: The description of the inputs that the agent has got; empty if they are hidden.
+        above: The code and the words of the answers whose results it gets; empty if anything is hidden.
         words: What the agent has said about the result.
         source: The whole code.
         number: 1, plus one for each answer that was sent back before it.
@@ -56,9 +64,11 @@ class ProposedAnswer:
         self.question = masked_for_review(unmasked_question_of(proposal.changeset.new_specs[self.node]))
         self.hidden: tuple[str, ...] = ()
         self.notes: tuple[str, ...] = ()
+        self.above: tuple[AnswerAbove, ...] = ()
         if self.node in then.dag:  # else it was removed while the answer was on its way
             self.hidden = answer_reviews.hidden_nodes(then, self.node)
             self.notes = tuple(map(masked_words, then.nodes[self.node].notes.texts))
+            self.above = () if self.hidden else tuple(map(_without_keys, answers_above(then, self.node)))
         self.inputs = "" if self.hidden else answer.inputs_text
         self.words = masked_words(answer.words)
         self.source = answer.source

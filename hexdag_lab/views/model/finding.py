@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from hexdag_lab.core.base.safe_text import clean, safe, safe_line
 from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.wording import spell_cost
-from hexdag_lab.core.dag.answer import NEW_WORDS, REPAIR, steer_call
+from hexdag_lab.core.dag.answer import NEW_WORDS, OFFERED_NOTES, REPAIR, steer_call
 from hexdag_lab.core.dag.code.display.exported_answers import question_of
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.tasks import task_of
@@ -31,16 +31,28 @@ from hexdag_lab.runtime.publish.run_view import RunView
 from hexdag_lab.serialization.preview import parts_of
 
 from . import findings
-from .finding_data import FindingLine, FindingPhase, FindingReview, NodeFinding, ResultPart, StaleWords, TableAddress
+from .answer_card import answer_facts
+from .finding_data import (
+    AnswerRevision,
+    FindingLine,
+    FindingNote,
+    FindingPhase,
+    FindingReview,
+    NodeFinding,
+    ResultPart,
+    StaleWords,
+    TableAddress,
+)
+from .finding_progress import current_step, describe_wait
 from .result_changes import compare_results
 from .result_parts import remark, result_parts
-from .steps import latest_step
 from .table_cells import format_single
 
 MAX_LINE, MAX_ERROR = 200, 2000  #: characters
 HIDDEN = "Not shown, because of preview=False."
 NO_PREVIEW = "Nothing of this result is shown."
 NO_RESULT = "An input has changed since, so its code runs only after a yes."
+AFTER_FAILED_VOTE = "Mend that agent, and then send a note such as “Answer again” to get its review."
 UNSEEN = "nobody has reviewed this result"
 
 _STATES: dict[NodeState, FindingPhase] = {
@@ -113,6 +125,8 @@ def finding_of(view: RunView, node: str) -> NodeFinding:
         finding["remarks"].insert(0, f"Stale: {safe(cause)}")
     if approved is not None:
         _add_reviews(finding, view, approved)
+        finding["remarks"] += _failed_votes(state, approved, is_hidden=finding["is_hidden"])
+        finding["revision"] = _revision(view, approved, is_hidden=finding["is_hidden"])
         finding["proposal"] = approved.id
         finding["version"] = next(version.number for version in state.versions if version.proposal == approved.id)
     if answer is not None and answer.stale:
@@ -131,6 +145,7 @@ def proposed_finding(view: RunView, proposal: str) -> NodeFinding:
     line["text"] = HIDDEN if answer.is_hidden else clean(_without_markup(answer.words), MAX_LINE)
     finding = _bare_finding(view, record.changeset.new_specs[answer.node], line)
     finding.update({"words": answer.words, "code": answer.code, "proposal": proposal, "is_hidden": answer.is_hidden})
+    finding["notes"] = _notes(state, answer.node, record.checked)
     if (alert := answer_words.answer_alert(state, record)) is not None:
         finding["remarks"] = [alert["headline"], *alert["details"]]
     result = [] if answer.is_hidden else _tried_result(view, record)
@@ -175,6 +190,7 @@ def _bare_finding(view: RunView, spec: NodeSpec, line: FindingLine) -> NodeFindi
         **line,
         "run": view.id,
         "question": safe(question_of(spec)) if spec.agent else "",
+        "notes": _notes(state, spec.name, state.version) if spec.agent else [],
         "words": "",
         "result": [],
         "code": "",
@@ -183,6 +199,7 @@ def _bare_finding(view: RunView, spec: NodeSpec, line: FindingLine) -> NodeFindi
         "remarks": [],
         "reviews": [],
         "sent_back": 0,
+        "revision": None,
         "tries": tries,
         "steps": steps,
         "cost": spell_cost(rec.calls.cost, is_estimate=bool(rec.calls.estimated)) if rec.calls.cost else "",
@@ -195,6 +212,12 @@ def _bare_finding(view: RunView, spec: NodeSpec, line: FindingLine) -> NodeFindi
         "takes_notes": is_open and bool(spec.agent) and why_no_note(spec.name, rec, spec.agent) is None,
         "is_hidden": False,
     }
+
+
+def _notes(state: RunState, node: str, version: int) -> list[FindingNote]:
+    given = state.nodes[node].notes.given if node in state.nodes else ()
+    notes = (note for note in given if note.version <= version and note.text not in OFFERED_NOTES)
+    return [{"by": safe_line(note.by), "text": safe(masked_words(note.text))} for note in notes]
 
 
 def _open_answer(state: RunState, node: str) -> Proposal | None:
@@ -234,14 +257,14 @@ def _mark(state: RunState, node: str, answer: answer_words.ShownAnswer | None) -
 def _describe_work(view: RunView, node: str) -> str:
     """Say what a node waits for, or what it does, as in "calls find_product(name='rope')"."""
     state = view.state
-    if why := view.why(node):
+    if why := describe_wait(state, node):
         # After its first words, the reason may quote a call or a question.
         return re.split(r"[:(]", why)[0].strip() if answer_reviews.hidden_nodes(state, node) else why
     if state.nodes[node].state is not NodeState.RUNNING:
         return "waits for its turn"
     if not _has_conversation(state.dag.nodes[node]):
         return "is running"
-    latest = latest_step(view, node, most=MAX_LINE, with_plots=False)
+    latest = current_step(view, node, most=MAX_LINE, with_plots=False)
     step = latest["step"]
     if step is None or not step["arguments"]:
         return latest["doing"]
@@ -325,25 +348,55 @@ def _stale_words(view: RunView, finding: NodeFinding, cause: str, approved: Prop
 
 def _add_reviews(finding: NodeFinding, view: RunView, latest: Proposal) -> None:
     """Add the ballots on an answer, and on those that were sent back before it."""
-    state = view.state
     proposal: Proposal | None = latest
     while proposal is not None:
-        number = answer_reviews.answer_in(proposal).number
-        review = answer_reviews.review_of(state, proposal, view._viewer)
-        answer = "the answer" if answer_reviews.answer_in(latest).number == 1 else f"answer {number}"
-        objection = f"sent {answer} back" if review.is_sent_back else f"objected to {answer}"
-        ballots = [ballot for ballot in proposal.ballots if ballot.present and ballot.voter in review.approvers]
-        finding["sent_back"] += review.is_sent_back
-        finding["reviews"][:0] = [
-            FindingReview(
-                voter=ballot.voter,
-                verdict=f"approved {answer}" if ballot.choice is Choice.APPROVE else objection,
-                reason="" if finding["is_hidden"] else safe(masked_words(ballot.reason)),
-                is_yes=ballot.choice is Choice.APPROVE,
-            )
-            for ballot in (*review.objections, *ballots)
-        ]
-        proposal = answer_reviews.earlier_answer(state, proposal)
+        finding["sent_back"] += bool(answer_reviews.objections_to(proposal))
+        finding["reviews"][:0] = reviews_of(view, proposal, is_numbered=answer_reviews.answer_in(latest).number > 1)
+        proposal = answer_reviews.earlier_answer(view.state, proposal)
+
+
+def reviews_of(view: RunView, proposal: Proposal, *, is_numbered: bool = True) -> list[FindingReview]:
+    """Return the objections to one answer, and then its approvals."""
+    review = answer_reviews.review_of(view.state, proposal, view._viewer)
+    shown = answer_words.proposed_answer(view.state, proposal)
+    node = proposal.answered_node
+    hides_reasons = shown is None or shown.is_hidden or (node in view.dag and is_hidden(view.state, node))
+    answer = f"answer {answer_reviews.answer_in(proposal).number}" if is_numbered else "the answer"
+    objection = f"sent {answer} back" if review.is_sent_back else f"objected to {answer}"
+    ballots = [ballot for ballot in proposal.ballots if ballot.present and ballot.voter in review.approvers]
+    return [
+        FindingReview(
+            voter=ballot.voter,
+            verdict=f"approved {answer}" if ballot.choice is Choice.APPROVE else objection,
+            reason="" if hides_reasons else safe(masked_words(ballot.reason)),
+            is_yes=ballot.choice is Choice.APPROVE,
+        )
+        for ballot in (*review.objections, *ballots)
+    ]
+
+
+def _failed_votes(state: RunState, proposal: Proposal, *, is_hidden: bool) -> list[str]:
+    remarks = []
+    for ballot in proposal.ballots:
+        seat = state.seats.get(ballot.voter)
+        if ballot.choice is Choice.ABSENT and not (seat and seat.human):
+            # An error may quote the result.
+            reason = "" if is_hidden else clean(masked_words(ballot.reason), 2 * MAX_LINE).rstrip(".")
+            remarks.append(f"{ballot.voter} could not review it{reason and ': '}{reason}. {AFTER_FAILED_VOTE}")
+    return remarks
+
+
+def _revision(view: RunView, approved: Proposal, *, is_hidden: bool) -> AnswerRevision | None:
+    if (earlier := answer_reviews.earlier_answer(view.state, approved)) is None:
+        return None
+    facts = answer_facts(view.state, approved, "")
+    code = facts["code"] if any(line.startswith(("+", "-")) for line in facts["code"]) else []
+    revision = AnswerRevision(since=facts["since"], summary="", result=[], code=code)
+    if not is_hidden and (result := _tried_result(view, approved)) and (before := _tried_result(view, earlier)):
+        parts, summary = compare_results(result, before)
+        revision["summary"] = summary
+        revision["result"] = [part for part in parts if part.get("change")]
+    return revision
 
 
 def _byline(view: RunView, finding: NodeFinding, stale: str) -> list[str]:
@@ -356,7 +409,7 @@ def _byline(view: RunView, finding: NodeFinding, stale: str) -> list[str]:
     if answer is not None and answer.is_edited:
         return ["By ", agent, f", and edited since · {UNSEEN}"]
     approvers = answer_reviews.approvers_of(view.state, finding["node"])
-    finding["is_checked"] = bool(approvers)
+    finding["is_checked"] = bool(approvers) and not stale
     origin = f" in {answer.given_in[0]}" if answer is not None and answer.given_in else ""
     if stale:
         cause = " on new data" if stale == "earlier data" else ""

@@ -71,6 +71,20 @@ class FindingReview(TypedDict):
     is_yes: bool
 
 
+class FindingNote(TypedDict):
+    by: str
+    text: str
+
+
+class AnswerRevision(TypedDict):
+    """What an approved answer has changed since the one that was sent back."""
+
+    since: str  # "answer 1"
+    summary: str  # "4 of 8 values have changed."
+    result: list[ResultPart]  # only the parts that have changed
+    code: list[str]  # one hunk of a diff; empty if the code is the same
+
+
 class StaleWords(TypedDict):
     """Says that the words were not written for the present result."""
 
@@ -85,14 +99,16 @@ class NodeFinding(FindingLine):
 
     run: str
     question: str
+    notes: list[FindingNote]  # what people have added to the question
     words: str  # Markdown
     result: list[ResultPart]
     code: str
     byline: list[str]  # who made and checked it, in pieces of which every second is a name
-    is_checked: bool  # whether somebody has approved its code
+    is_checked: bool  # whether somebody has approved this result
     remarks: list[str]  # what to know before trusting it, a sentence each
     reviews: list[FindingReview]  # also those of the answers that were sent back, the oldest first
     sent_back: int
+    revision: AnswerRevision | None
     tries: int
     steps: int
     cost: str

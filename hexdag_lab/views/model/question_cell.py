@@ -13,9 +13,9 @@ from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.runs.run import SETTLED, NodeState, RunStatus
 from hexdag_lab.runtime.publish.run_view import RunView
 
-from .finding import finding_of
+from .finding import finding_of, reviews_of
+from .finding_progress import current_step, describe_wait, sent_back_answer
 from .question_data import QuestionCellData
-from .steps import latest_step
 
 RUNS_AGAIN = "The code runs again, without a model"
 
@@ -43,6 +43,7 @@ def question_cell(view: RunView, node: str, viewer: str) -> QuestionCellData:
         "doing": "",
         "waits": "",
         "step": None,
+        "objections": [],
         "note_risks": risks_of_note(state, node),
         "obstacle": "",
     }
@@ -50,7 +51,7 @@ def question_cell(view: RunView, node: str, viewer: str) -> QuestionCellData:
         return cell
 
     cell["obstacle"] = _obstacle(state, node)
-    cell["waits"] = view.why(node) or ""
+    cell["waits"] = describe_wait(state, node)
     if hold := open_holds(state).get(node):
         cell["waits"] = f"asks before it goes on: {describe_hold(hold)}"
     if finding["state"] == "proposed":
@@ -59,7 +60,9 @@ def question_cell(view: RunView, node: str, viewer: str) -> QuestionCellData:
     elif standing_answer(state, node) is not None:
         cell["waits"] = cell["waits"] or RUNS_AGAIN
     elif state.nodes[node].is_under_way:
-        latest = latest_step(view, node)
+        if (answer := sent_back_answer(state, node)) is not None:
+            cell["objections"] = [review for review in reviews_of(view, answer) if not review["is_yes"]]
+        latest = current_step(view, node)
         cell["step"] = latest["step"]
         cell["doing"] = "" if cell["waits"] else latest["doing"]
     return cell

@@ -5,7 +5,7 @@ from typing import Literal, NotRequired
 from typing_extensions import TypedDict
 
 from .conversation_data import ShownStep
-from .finding_data import NodeFinding
+from .finding_data import FindingReview, NodeFinding
 from .study_data import CellEdit, SavedPicture
 
 
@@ -14,6 +14,7 @@ class QuestionCellData(TypedDict):
     doing: str  # follows the agent's name, as in "is running try 2"; empty unless the agent is at work
     waits: str  # why it has no result, if its agent is not at work
     step: ShownStep | None  # the latest try or call, while the agent is asked
+    objections: list[FindingReview]  # with which its answer was sent back, while the agent revises it
     tries: NotRequired[list[ShownStep]]  # once the page has asked for them
     note_risks: list[str]
     obstacle: Literal["", "spending", "pause"]  # what a button can clear away

@@ -63,7 +63,7 @@ def shown_step(turn: ConversationTurn, excerpt: Callable[[str], str]) -> ShownSt
 def _title_of(turn: ConversationTurn) -> str:
     if turn.try_number:
         return f"Try {turn.try_number}"
-    return "The present code" if turn.output and turn.name == PRESENT_CODE else clean(turn.name, MAX_NAME)
+    return "The present code" if turn.name == PRESENT_CODE else clean(turn.name, MAX_NAME)
 
 
 def _describe_run(turn: ConversationTurn) -> str:
@@ -81,6 +81,8 @@ def _describe_work(latest: ConversationTurn | None) -> str:
     if latest is None:
         return "is reading its task"
     name = f"try {latest.try_number}" if latest.try_number else clean(latest.name, MAX_NAME)
+    if latest.name == PRESENT_CODE:
+        name = "its earlier code"
     if latest.state == "waiting":
         return f"waits for a decision on {name}"
     return f"is running {name}" if latest.state == "running" else f"is reading the output of {name}"

@@ -73,6 +73,15 @@ def complete(shell: Any, event: Any) -> list[str]:
     return ["--agent"]
 
 
+def _give_body(lines: list[str]) -> list[str]:
+    """IPython refuses a cell of one line before the magic can say where the question goes."""
+    return [*lines, "\n"] if len(lines) == 1 and lines[0].split()[:1] == ["%%ask"] else lines
+
+
+# IPython then skips it when it checks whether a cell is complete, so a terminal still waits for the question.
+_give_body.has_side_effects = True  # type: ignore[attr-defined]
+
+
 def register(shell: Any) -> None:
     """Add `%%ask` to a notebook."""
 
@@ -116,5 +125,7 @@ def register(shell: Any) -> None:
         show_question(run, asked.name)
 
     watch_cells(shell)
+    if _give_body not in shell.input_transformers_cleanup:
+        shell.input_transformers_cleanup.append(_give_body)
     shell.set_hook("complete_command", complete, str_key="%%ask")
     shell.register_magic_function(ask, "cell", "ask")

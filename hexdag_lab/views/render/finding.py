@@ -13,6 +13,8 @@ from hexdag_lab.core.dag.answer import steer_call
 from hexdag_lab.serialization.preview_html import html_of
 from hexdag_lab.views.model.finding_data import NodeFinding, ResultPart, ResultTable
 
+from .pictures import listing
+
 _DIM = 'style="opacity:0.75;font-size:12px"'
 _BANNER = 'style="border-left:3px solid #d99a00;padding:2px 10px;margin:6px 0"'
 _BESIDE = 'style="display:inline-block;vertical-align:top;max-width:100%;margin-right:24px"'
@@ -27,6 +29,7 @@ def finding_html(finding: NodeFinding) -> str:
         blocks = [
             f"<div {_BANNER}><p><b>{escape(stale['headline'])}</b> {escape(stale['change'])}</p>{blocks[0]}</div>"
         ]
+    blocks[:0] = [f'<p dir="auto" {_CODE}><i>{escape(note)}</i></p>' for note in _notes(finding)]
     if status := _status(finding):
         blocks.append(f'<p dir="auto">{escape(status)}</p>')
     blocks.append(result_html(finding["result"]))
@@ -40,6 +43,9 @@ def finding_html(finding: NodeFinding) -> str:
         blocks.append(_fold(label, f"<pre {_CODE}>{escape(code)}</pre>"))
     if reviews := finding["reviews"]:
         entries = [f"<p><b>{escape(r['voter'])}</b> {r['verdict']}</p>{words_html(r['reason'])}" for r in reviews]
+        if revision := finding["revision"]:
+            entries.append(f"<p><b>Since {revision['since']}:</b> {escape(revision['summary'])}</p>")
+            entries.append(listing(revision["code"][1:], ()) if revision["code"] else "<p>The code is the same.</p>")
         blocks.append(_fold(counted(len(reviews), "review"), "".join(entries)))
     return f'<div class="hx-finding">{"".join(blocks)}</div>'
 
@@ -54,6 +60,10 @@ def result_html(parts: Sequence[ResultPart]) -> str:
 
 def _fold(label: str, body: str) -> str:
     return f"<details><summary>{label}</summary>{body}</details>"
+
+
+def _notes(finding: NodeFinding) -> list[str]:
+    return [f"Note from {note['by']}: {note['text']}" for note in finding["notes"]]
 
 
 def _status(finding: NodeFinding) -> str:
@@ -103,9 +113,10 @@ def _table_html(table: ResultTable) -> str:
 def finding_text(finding: NodeFinding) -> str:
     """Return the same as plain text, with the code at its end.
 
-    It has no cost, and no version for a new answer, so that nbval finds the same text after each run."""
+    It has no cost, no user name and no version for a new answer, so that nbval finds the same text after each run."""
     stale = finding["stale_words"]
     blocks = [f"{stale['headline']} {stale['change']}".strip()] if stale else []
+    blocks[:0] = [f"Note: {note['text']}" for note in finding["notes"]]
     blocks += [finding["words"], _status(finding), result_text(finding["result"]), *finding["remarks"]]
     byline = re.sub(r" · v\d+$", "", "".join(finding["byline"]))
     return "\n\n".join(filter(None, [*blocks, byline, finding["code"].rstrip()]))

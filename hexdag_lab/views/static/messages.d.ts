@@ -1018,6 +1018,7 @@ export interface NodeFinding {
   mark: string;
   run: string;
   question: string;
+  notes: FindingNote[];
   words: string;
   result: ResultPart[];
   code: string;
@@ -1026,6 +1027,7 @@ export interface NodeFinding {
   remarks: string[];
   reviews: FindingReview[];
   sent_back: number;
+  revision: AnswerRevision | null;
   tries: number;
   steps: number;
   cost: string;
@@ -1037,6 +1039,10 @@ export interface NodeFinding {
   repair: string;
   takes_notes: boolean;
   is_hidden: boolean;
+}
+export interface FindingNote {
+  by: string;
+  text: string;
 }
 /**
  * A text, a number, a table or a picture. A result is a list of them. A "remark" is the lab's own sentence.
@@ -1074,6 +1080,15 @@ export interface FindingReview {
   verdict: string;
   reason: string;
   is_yes: boolean;
+}
+/**
+ * What an approved answer has changed since the one that was sent back.
+ */
+export interface AnswerRevision {
+  since: string;
+  summary: string;
+  result: ResultPart[];
+  code: string[];
 }
 /**
  * Says that the words were not written for the present result.
@@ -2546,6 +2561,7 @@ export interface QuestionCellData {
   doing: string;
   waits: string;
   step: ShownStep | null;
+  objections: FindingReview[];
   tries?: ShownStep[];
   note_risks: string[];
   obstacle: "" | "spending" | "pause";

@@ -7,14 +7,18 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.machine.explain.answers import NOT_COMPUTED, NOT_REVIEWED
-from hexdag_lab.testing.endpoint import in_turn
+from hexdag_lab.lab.notebook.taken_answers import take_answer
+from hexdag_lab.testing.endpoint import Misbehaviour, in_turn
 from hexdag_lab.views.model.finding import finding_line, finding_of, proposed_finding
+from hexdag_lab.views.model.question_cell import question_cell
 from hexdag_lab.views.model.table_files import table_file
 from hexdag_lab.views.render.finding import finding_html, finding_text
 from hexdag_lab.views.session.reports import report_of
+from tests.runtime.kit import until
 from tests.views.reports import everything_in
 
 from .kit import APPROVE, COMPUTES, add_analyst, add_reviewer, python, sales_of
+from .voters import voter, waiting_for
 
 pytestmark = [*COMPUTES, pytest.mark.slow]
 SUMS = "def answer(sales):\n    return sales.groupby('region')['units'].sum()\n"
@@ -53,6 +57,11 @@ def test_an_approved_answer_names_its_reviewers_and_what_was_sent_back(lab, serv
         ("approved answer 2", APPROVE["reason"]),
     ]
     assert proposed["table"]["was"] == [(1, 1, "4,000")]
+    revision = found["revision"]
+    assert (revision["since"], revision["summary"]) == ("answer 1", "1 of 2 values has changed.")
+    assert revision["result"] == [proposed]
+    assert [(line[0], line[-5:]) for line in revision["code"][2:]] == [("-", "max()"), ("+", "sum()")]
+    assert all(part in finding_html(found) for part in (revision["summary"], "max()"))
     assert all(part in finding_text(found) for part in (WORDS, "4,001", "approved by reviewer", SUMS.strip()))
 
 
@@ -68,7 +77,7 @@ def test_after_new_data_the_words_are_marked_and_the_offered_note_renews_them(la
 
     assert (stale["headline"], stale["change"]) == ("Written for earlier data.", "1 of 2 values has changed.")
     assert stale["earlier"][0]["table"]["rows"][1] == ["south", "4,001"]
-    assert found["mark"] == "words for earlier data"
+    assert (found["mark"], found["is_checked"]) == ("words for earlier data", False)
     assert "".join(found["byline"]) == (
         "Ran again on new data, without a model · approved code of v2 · nobody has reviewed this result"
     )
@@ -141,7 +150,7 @@ def test_a_task_at_work_has_its_latest_step_and_the_next_waits_for_it(lab, serve
     run.wait(120)
 
     assert (working["state"], working["text"]) == ("working", "is reading the output of try 1")
-    assert (waiting["state"], waiting["text"]) == ("waiting", "waits for answer")
+    assert (waiting["state"], waiting["text"]) == ("waiting", "waits for “Who leads?”")
 
 
 def test_a_proposed_table_is_saved_whole(lab, serve):
@@ -201,3 +210,111 @@ def test_a_lab_without_previews_shows_no_words_reasons_or_rows_of_an_answer(serv
         assert "864209" not in json.dumps([found, proposed_finding(run.view, found["proposal"])])
         assert "864209" not in everything_in(report_of(run, lab.owner))
         assert (found["is_checked"], run.explanation("answer")) == (True, "South has 864209.")
+
+
+def test_notes_stand_in_the_finding_and_above_the_code_that_leaves_the_lab(lab, serve):
+    add_analyst(lab, serve, python(SUMS), WORDS, python(SUMS.replace("sum()", "sum()[1:]")), WORDS, WORDS)
+    run = start(lab)
+    first = finding(run)
+    run.steer("answer", "Leave out <north>\n%% at once")
+    run.wait(120)
+    run.steer("answer", "Explain the present result")
+
+    found = finding(run)
+    heading = "# > Who leads?\n# > Note: Leave out <north>\n# > %% at once\n# Written by the agent analyst."
+
+    assert found["notes"] == [{"by": "dana", "text": "Leave out <north>\n%% at once"}]
+    assert "Note from dana: Leave out &lt;north&gt;" in finding_html(found)
+    assert "Note: Leave out <north>" in finding_text(found)
+    assert proposed_finding(run.view, first["proposal"])["notes"] == []
+    assert heading in take_answer(run.state, "answer", [], {}).cell
+    assert heading in str(run.code())
+
+
+@pytest.mark.filterwarnings("ignore:.*failed to vote")
+def test_a_failed_reviewer_is_named_with_its_error_and_the_advice_gets_a_review(lab, serve):
+    add_analyst(lab, serve, python(SUMS), WORDS, WORDS)
+    ballots = [Misbehaviour(status=401)]
+    lab.add_agent(hx.LLMAgent("reviewer", model="scripted", url=serve(lambda _: ballots[-1]).url))
+    run = start(lab)
+
+    _, remark = finding(run)["remarks"]
+    ballots.append(APPROVE)
+    run.steer("answer", "Answer again")
+    reviewed = finding(run)
+
+    assert all(part in remark for part in ("reviewer could not review it: ", "401", "“Answer again”"))
+    assert (reviewed["remarks"], reviewed["is_checked"]) == ([], True)
+
+
+def test_a_cell_has_the_objection_and_no_old_try_while_its_answer_is_revised(lab, serve):
+    reached, may_go_on = threading.Semaphore(0), threading.Semaphore(0)
+    answers = [python(SUMS.replace("sum", "max")), "South.", python(SUMS), WORDS]
+
+    def reply(_):
+        if len(answers) <= 2:
+            reached.release()
+            may_go_on.acquire(timeout=120)
+        return answers.pop(0)
+
+    def cell_when(doing):
+        assert reached.acquire(timeout=120)
+        until(lambda: question_cell(run.view, "answer", "dana")["doing"] == doing, doing)
+        cell = question_cell(run.view, "answer", "dana")
+        may_go_on.release()
+        return cell
+
+    lab.add_agent(hx.LLMAgent("analyst", model="scripted", url=serve(reply).url, python=True))
+    add_reviewer(lab, serve, NO, APPROVE)
+    run = start(lab)
+    revising = cell_when("is revising its answer, which reviewer sent back")
+    tried_again = cell_when("is reading the output of try 2")
+    run.wait(120)
+
+    assert (revising["step"], tried_again["step"]["code"]) == (None, SUMS)
+    assert [(no["voter"], no["reason"]) for no in revising["objections"]] == [("reviewer", NO["reason"])]
+    assert tried_again["objections"] == revising["objections"]
+    assert question_cell(run.view, "answer", "dana")["objections"] == []
+
+
+def test_a_node_below_a_vote_waits_in_plain_words_and_a_rejected_task_keeps_its_tries(lab, serve):
+    add_analyst(lab, serve, python(SUMS), WORDS)
+    lab.add_agent(voter("critic", False))
+    task = hx.task("analyst", "Who leads?", name="answer").after("sales")
+    run = lab.start(hx.Dag.of(hx.NodeSpec("sales", load), task, hx.NodeSpec("end", lambda answer: 1)))
+    proposal = waiting_for(run, "dana")
+
+    assert question_cell(run.view, "end", "dana")["waits"] == "waits for “Who leads?”"
+    proposal.vote("dana", "reject", "wrong table")
+    with pytest.raises(hx.RunFailed):
+        run.wait(120)
+    assert finding_of(run.view, "answer")["tries"] == 1
+
+
+@pytest.mark.parametrize("options", [{}, {"preview": False}])
+def test_a_reviewer_gets_the_answers_above_unless_they_are_hidden(lab, serve, options):
+    add_analyst(lab, serve, python(SUMS), WORDS, python("def top(answer):\n    return int(answer.max())\n"), "Many.")
+    reviewer = add_reviewer(lab, serve)
+    first = hx.task("analyst", "Who leads?", name="answer").after("sales")
+    second = hx.task("analyst", "By how much?", name="top").after("answer")
+    run = lab.start(hx.Dag.of(hx.NodeSpec("sales", load, **options), first, second))
+    if options:
+        waiting_for(run, "dana").vote("dana", "approve")
+        assert (waiting_for(run, "dana", 2).proposed_answer.above, reviewer.asked) == ((), [])
+        return
+    run.wait(120)
+
+    assert all(part in reviewer.asked[-1].prompt for part in ("By how much?", SUMS.strip(), WORDS))
+
+
+def test_the_step_that_runs_the_present_code_has_a_plain_name(lab, serve):
+    may_answer, answers = threading.Event(), [python(SUMS), WORDS]
+    server = serve(lambda _: answers.pop(0) if answers else may_answer.wait(120) and WORDS)
+    lab.add_agent(hx.LLMAgent("analyst", model="scripted", url=server.url, python=True))
+    run = start(lab)
+    run.wait(120)
+    run.steer("answer", "Be brief")
+
+    until(lambda: finding_line(run.view, "answer")["text"] == "is reading the output of its earlier code")
+    may_answer.set()
+    run.wait(120)

@@ -180,7 +180,7 @@ def _needs_approval(state: RunState, waiting: Sequence[StepEntry]) -> str:
 
 def _held_by_agent(state: RunState, node: str, rec: NodeRecord) -> str:
     """Says which agent's hold keeps `node` from starting, and what that agent is doing; empty if none does."""
-    hold = _holds_by_node(state).get(node) if state.holds and not rec.submitted else None
+    hold = holds_by_node(state).get(node) if state.holds and not rec.submitted else None
     if hold is None:
         change = _changes_by_node(state).get(node) if state.unapplied and not rec.submitted else None
         return "" if change is None else f"held for {change}, which is approved and will change it"
@@ -199,7 +199,7 @@ def _changes_by_node(state: RunState) -> dict[str, str]:
 
 
 @last_answer  # a screen asks for each node
-def _holds_by_node(state: RunState) -> dict[str, AgentHold]:
+def holds_by_node(state: RunState) -> dict[str, AgentHold]:
     """The oldest hold of each node that has one."""
     return {node: hold for hold in reversed(state.holds) for node in held_by(state, [hold])}
 

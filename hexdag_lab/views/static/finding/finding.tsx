@@ -2,11 +2,13 @@
 
 import { Clock, TriangleAlert } from "lucide-preact";
 import type { ComponentChildren } from "preact";
-import { useState } from "preact/hooks";
+import { useMemo, useState } from "preact/hooks";
 import { Sign } from "../graph/states.tsx";
-import type { FindingReview, NodeFinding } from "../messages.d.ts";
+import type { AnswerRevision, FindingReview, NodeFinding } from "../messages.d.ts";
 import { Said } from "../review/controls.tsx";
+import { Lines } from "../review/diff.tsx";
 import { counted } from "../review/numbers.ts";
+import { sectionsOf } from "../review/patch.ts";
 import { PythonCode } from "../text/code.tsx";
 import { Markdown } from "../text/markdown.tsx";
 import { Result } from "./result.tsx";
@@ -36,6 +38,7 @@ export function Finding(props: Props) {
   const { of, sendNote } = props;
   return (
     <div class="hx-finding">
+      <Notes of={of} />
       <Status of={of} sendNote={sendNote} />
       <Words of={of} sendNote={sendNote} />
       <Result parts={of.result} name={of.node} />
@@ -48,6 +51,17 @@ export function Finding(props: Props) {
     </div>
   );
 }
+
+/** They are a part of the question, so the answer cannot be read without them. */
+export const Notes = ({ of }: Props) => (
+  <>
+    {of.notes.map(({ by, text }) => (
+      <p class="finding-note">
+        <span class="dim">Note from {by}:</span> <bdi>{text}</bdi>
+      </p>
+    ))}
+  </>
+);
 
 export const StateSign = ({ state }: Pick<NodeFinding, "state">) => (
   <span class={`finding-sign is-${state}`} role="img" aria-label={state}>
@@ -132,7 +146,8 @@ export function Provenance({ of, tries, children }: Props) {
   if (of.code) folds.set("code", [`Code, ${counted(lines, "line")}`, <PythonCode code={of.code} />]);
   if (tries && of.tries) folds.set("tries", [of.tries === 1 ? "1 try" : `${of.tries} tries`, tries]);
   else if (tries && of.steps) folds.set("tries", [counted(of.steps, "step"), tries]);
-  if (of.reviews.length) folds.set("reviews", [reviewsLabel(of), <Reviews all={of.reviews} />]);
+  const reviews = [<Reviews all={of.reviews} />, of.revision && <Revision of={of.revision} name={of.node} />];
+  if (of.reviews.length) folds.set("reviews", [reviewsLabel(of), reviews]);
   if (!of.byline.length && !folds.size && !children) return null;
   const content = open && folds.get(open)?.[1];
   return (
@@ -152,6 +167,19 @@ export function Provenance({ of, tries, children }: Props) {
       </div>
       {content && <div class="finding-folded">{content}</div>}
     </>
+  );
+}
+
+function Revision({ of: { since, summary, result, code }, name }: { of: AnswerRevision; name: string }) {
+  const hunk = useMemo(() => sectionsOf(code)[0]?.hunks[0], [code.join("\n")]);
+  return (
+    <section class="finding-revision" aria-label={`Changes since ${since}`}>
+      <p>
+        <b>Changes since {since}:</b> {!result.length && summary} {!hunk && "The code is the same."}
+      </p>
+      <Result parts={result} name={name} sides={["approved", since]} />
+      {hunk && <Lines of={hunk} />}
+    </section>
   );
 }
 

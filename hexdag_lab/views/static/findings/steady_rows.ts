@@ -33,6 +33,7 @@ function rowBeingRead(box: HTMLElement): Element | undefined {
     const rectangle = row.getBoundingClientRect();
     return rectangle.bottom > top && rectangle.top < bottom;
   });
-  const chosen = rows.find((row) => row.matches(":focus-within")) ?? rows.find((row) => row.matches(".is-open, .is-answer:hover"));
+  const chosen =
+    rows.find((row) => row.matches(":focus-within")) ?? rows.find((row) => row.matches(".is-open, .is-answer:hover"));
   return chosen ?? (box.scrollTop > 0 ? rows[0] : undefined);
 }

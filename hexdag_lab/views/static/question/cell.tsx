@@ -2,7 +2,7 @@
 
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { Step } from "../conversation/step.tsx";
-import { Finding, StateSign, Toggle } from "../finding/finding.tsx";
+import { Finding, Notes, Reviews, StateSign, Toggle } from "../finding/finding.tsx";
 import type { CardData, QuestionCellData, ShownParts, ShownStep } from "../messages.d.ts";
 import { NoteRisks } from "../node/notes.tsx";
 import { Card } from "../review/card.tsx";
@@ -79,6 +79,8 @@ function Question({ bench, parts, cell }: Props & CellProps) {
           <span class="finding-end">{field}</span>
         </div>
       )}
+      {!showsFinding && <Notes of={finding} />}
+      {cell.objections.length > 0 && <Reviews all={cell.objections} />}
       {showsFinding && (
         <Finding
           of={finding}

@@ -19,6 +19,7 @@ from itertools import takewhile
 
 from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.base.secrets import masked_words
+from hexdag_lab.core.dag.answer import OFFERED_NOTES
 from hexdag_lab.core.dag.code.identity.function_code import Code, Param, defaults_in
 from hexdag_lab.core.dag.code.proposed_text.answer_function import python_name, python_names
 from hexdag_lab.core.dag.code.secrets import masked_code
@@ -228,10 +229,12 @@ def heading_length(lines_above: Sequence[str]) -> int:
 
 
 def _with_heading(code: str, spec: NodeSpec) -> str:
-    """Put the question and the author above the function, as comments."""
+    """Put the question, its notes and the author above the function, as comments."""
     assert spec.answer is not None
+    notes = [f"Note: {masked_words(note).strip()}" for note in spec.answer.note_texts if note not in OFFERED_NOTES]
+    request = "\n".join([question_of(spec).strip(), *notes])
     # The mark keeps a line such as "%%" from beginning a cell of a script.
-    heading = [f"{_QUESTION} {safe_line(line)}".rstrip() for line in question_of(spec).strip().splitlines()]
+    heading = [f"{_QUESTION} {safe_line(line)}".rstrip() for line in request.splitlines()]
     edit = ", and edited since" if spec.answer.is_edited else ""
     heading.append(f"{_AUTHOR} {safe_line(spec.agent or '')}{edit}.")
     function, lines = _function_in(code, python_name(spec.name)), lines_of(code)
