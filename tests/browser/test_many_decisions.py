@@ -8,7 +8,10 @@ from playwright.sync_api import expect
 import hexdag_lab as hx
 from tests.tools.desk import ME, requests, start, until
 
-from .conftest import PHONE, Serving
+from .conftest import PHONE, Serving, run_cell
+from .jupyter_pages import SHOW
+from .jupyter_pages import jupyterlab as jupyterlab
+from .jupyter_pages import open_notebook as open_notebook
 
 pytestmark = pytest.mark.timeout(240)
 LAPTOP = {"viewport": {"width": 1280, "height": 720}}
@@ -175,6 +178,61 @@ def test_the_rest_of_a_reason_is_no_shortcut_for_the_next_decision(lab, address,
     assert (proposal.state, proposal.tally.ballots) == ("OPEN", ())
 
 
+def test_below_a_long_tab_a_dispute_shows_its_objection_and_is_rejected_with_a_reason(lab, address, pages):
+    tasks = [hx.task("writer", "A long finding. " * 60, title=f"{letter}-list") for letter in "ABCDEFGHIJKLMNOP"]
+    run = lab.start(hx.Dag.of(*tasks), policy=hx.OwnerDecides())
+    run.wait(60)
+    first, _ = propose(run, 1), propose(run, 2)
+    first.vote("treasurer", "reject", "Too dear")
+    page = pages.open(address, viewport={"width": 1280, "height": 550})
+    page.get_by_role("tab", name="Findings").click(timeout=90_000)
+    expect(page.locator(".brief").get_by_text("Too dear")).to_be_in_viewport(ratio=1)
+    assert page.locator(".told").evaluate("box => box.scrollHeight - box.clientHeight") <= 1
+
+    page.get_by_label("Why").fill("Not this season")
+    button(page, "Reject").press("Enter")
+    expect(page.get_by_role("article", name="Count 2")).to_be_focused()
+    assert "Not this season" in [ballot.reason for ballot in first.tally.ballots]
+    button(page, "Reject").press("Enter")
+    expect(page.get_by_role("tab", name="Findings")).to_be_focused()
+
+
+def test_what_a_colleague_decides_no_longer_needs_the_viewer_and_leaves_the_page(lab, address, pages):
+    _, (first, second) = start_with_proposals(lab, 2)
+    page = pages.open(address, **LAPTOP)
+    button(page, "Reject").hover(timeout=90_000)
+    second.vote(ME, "approve")
+    expect(lines(page).get_by_text("no longer waits")).to_be_visible()
+    expect(lines(page).get_by_text("needs you")).to_be_hidden()
+    first.vote(ME, "reject")
+    expect(page.get_by_role("region", name="Open decisions")).to_have_count(0, timeout=30_000)
+
+
+def test_after_an_edit_the_card_shows_its_heading_and_its_buttons_rest(lab, address, pages):
+    start(lab, *map(edition, LANGUAGES))
+    requests(lab, 3)
+    page = pages.open(address, viewport={"width": 1280, "height": 500})
+    button(page, "Edit").click(timeout=90_000)
+    page.get_by_label("text", exact=True).fill("A line\n" * 30)
+    button(page, "Approve with changes").click()
+    expect(button(page, "Reject all 2")).to_be_disabled()
+    expect(page.get_by_role("heading", name="to call publish")).to_be_in_viewport(ratio=1)
+    expect(button(page, "Reject all 2")).to_be_enabled()
+
+
+def test_the_warning_of_a_repeated_call_stands_above_its_long_text(lab, address, pages):
+    def work(word):
+        return hx.NodeSpec("work", lambda word: publish("shop", "Dutch", f"{word}\n" * 30), params={"word": word})
+
+    run = start(lab, work("Spring"))
+    requests(lab, 1)[0].vote(ME, "approve")
+    run.wait(60)
+    run.reload(work("Autumn"), rerun=True)
+    page = pages.open(address, **LAPTOP)
+    expect(page.get_by_text("This call differs from what was done")).to_be_in_viewport(ratio=1, timeout=90_000)
+    expect(button(page, "It was done")).to_be_in_viewport(ratio=1)
+
+
 def test_the_graph_takes_the_room_that_a_call_leaves_and_its_edge_is_dragged(lab, address, pages):
     start(lab, edition("Dutch", is_long=False), *(hx.NodeSpec(f"n{n}", count, params={"n": n}) for n in range(20)))
     page = pages.open(address, **LAPTOP)
@@ -223,3 +281,16 @@ def test_a_plan_has_its_objections_first_and_its_like_tasks_in_a_group_that_open
     group.click()
     expect(page.locator("[data-step]:visible")).to_have_count(4)
     expect(page.locator("blockquote", has_text="Use German terms.")).to_be_visible()
+
+
+def test_in_a_notebook_keys_open_the_next_card_and_reject_it_but_none_approves(open_notebook):
+    second = 'run.propose(run.dag.add_node(hx.NodeSpec("more", work)), by="critic", title="More")\nrun'
+    page = open_notebook(SHOW.removesuffix("run\n") + second)
+    run_cell(page, 0)
+    lines(page).click(timeout=120_000)
+    page.keyboard.type("ajk")
+    expect(page.get_by_role("article", name="More")).to_be_focused()
+    page.keyboard.type("rtoo much\n")
+    page.get_by_text("Rejected by").wait_for()
+    expect(page.locator(".brief")).to_be_focused()
+    expect(page.locator(".jp-Cell")).to_have_count(2)  # running the cell has added one

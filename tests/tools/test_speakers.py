@@ -228,6 +228,19 @@ def test_a_name_is_one_line_of_text_without_secrets(lab, endpoint, monkeypatch):
     assert "<b>x" not in card_pictures(state, state.proposals[proposal.id], css_class="")["text/html"]
 
 
+def test_the_heading_of_one_agents_calls_in_several_nodes_names_only_the_agent(lab):
+    def work(url):
+        with hx.speaker("billing"):
+            ask(url)
+        return refund(1)
+
+    with ScriptedEndpoint(in_turn(ToolCall("refund", {"amount": 1}))) as model:
+        start(lab, hx.NodeSpec("one", work), hx.NodeSpec("two", work), url=model.url)
+        calls = list(requests(lab, 2))
+        records = [call.run_state.proposals[call.id] for call in calls]
+        assert heading_of(records) == "agent billing wants to call refund, 2 times"
+
+
 def test_a_request_names_the_agent_whose_model_has_asked_and_a_members_name_decides_nothing(lab):
     @hx.node(each="names")
     def work(name, url):

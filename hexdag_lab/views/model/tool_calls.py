@@ -179,8 +179,11 @@ def nodes_of(proposals: Sequence[Proposal]) -> list[str]:
 
 def _caller_of(proposals: Sequence[Proposal]) -> str:
     nodes = nodes_of(proposals)
-    place = nodes[0] if len(nodes) == 1 else counted(len(nodes), "node")
-    return caller_in(place, _speakers_of(proposals))
+    if len(nodes) == 1:
+        return caller_in(nodes[0], _speakers_of(proposals))
+    place = counted(len(nodes), "node")
+    # The calls are listed by their nodes, so an agent's name is enough.
+    return caller_in(place, _speakers_of(proposals)).removesuffix(f" in {place}")
 
 
 def _wants(proposals: Sequence[Proposal]) -> str:

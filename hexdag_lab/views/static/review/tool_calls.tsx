@@ -1,16 +1,17 @@
 // One card for the calls of a tool. A vote covers only those that are listed, and of a map's items only the ticked ones.
 
 import { type ComponentChildren, createContext } from "preact";
-import { useContext, useRef, useState } from "preact/hooks";
+import { useContext, useEffect, useRef, useState } from "preact/hooks";
 import type { ArgumentData, CallVote, CardData, ToolCallRow, ToolCallsData } from "../messages.d.ts";
 import type { Acts } from "../pages/actions.d.ts";
 import { duration, now } from "../workbench/format.js";
 import { useClock } from "../workbench/parts.js";
 import { useButtonsInSight } from "./buttons_in_sight.ts";
-import { CallButtons, Repeats } from "./call_buttons.tsx";
+import { CallButtons, NEW_FOR, Repeats } from "./call_buttons.tsx";
 import { CallEditor } from "./call_editor.tsx";
 import { useCallInSight } from "./call_in_sight.ts";
-import { type CallList, CallPicker, equalArguments, hasTexts, SaidOnce, useCallList } from "./call_list.tsx";
+import { type CallList, CallPicker, equalArguments, hasTexts, Objectors, objectorsTo } from "./call_list.tsx";
+import { SaidOnce, useCallList } from "./call_list.tsx";
 import { EarlierMessages, UnreadMessages } from "./call_messages.tsx";
 import { CallTable, FIRST_ROWS, nameOf, Row, type RowSet, Tick, useRowSet } from "./call_rows.tsx";
 import { CaseSoFar } from "./case_so_far.tsx";
@@ -50,7 +51,7 @@ export const keyOf = (card: { id: string; calls?: ToolCallsData }) => card.calls
 export const decisionsIn = (cards: { id: string; calls?: ToolCallsData }[]) =>
   cards.reduce((sum, { calls }) => sum + (calls ? calls.rows.length + calls.more : 1), 0);
 
-/** "agent editor in 6 nodes wants to call publish, 6 times". */
+/** "agent editor wants to call publish, 6 times". */
 export function headingOf({ caller, wants, tool, rows, more }: ToolCallsData): string {
   const total = rows.length + more;
   return `${caller} ${wants} to call ${tool}${total > 1 ? `, ${total} times` : ""}`;
@@ -106,6 +107,18 @@ function reminderOf(tool: string, chosen: ToolCallRow[]): string {
   return [first.item ? `${tool} for ${nameOf(first)}` : tool, ...values].join(" · ");
 }
 
+/** The card's buttons come back where those of the editor were, so they rest for a moment. */
+function useWasEditing(isEditing: boolean, onEnd: () => void): boolean {
+  const [wasEditing, setWasEditing] = useState(false);
+  useEffect(() => {
+    if (isEditing || !wasEditing) return setWasEditing(isEditing);
+    onEnd();
+    const timer = setTimeout(() => setWasEditing(false), NEW_FOR);
+    return () => clearTimeout(timer);
+  }, [isEditing]);
+  return wasEditing;
+}
+
 export function ToolCalls({ card, calls, acts }: Props) {
   const [showsAll, setShowsAll] = useState(false);
   const frame = useButtonsInSight();
@@ -127,7 +140,9 @@ export function ToolCalls({ card, calls, acts }: Props) {
   const isAllowed = (row: ToolCallRow) => card.live && isOpen && !row.barred;
   const allowed = calls.rows.filter(isAllowed);
   const ticks = hasTicks.current && allowed.length ? ticked : undefined;
-  const offered = rows.some(marks.edited.has) ? [] : rows.filter(isAllowed);
+  const isEditing = rows.some(marks.edited.has);
+  const wasEditing = useWasEditing(isEditing, () => isOfItems || frame.current?.closest(".slot")?.scrollTo(0, 0));
+  const offered = isEditing ? [] : rows.filter(isAllowed);
   const isForAll = isList && !list.alone;
   const chosen = offered.filter(ticks?.has ?? list.covers);
   // A call with an unread message is ticked by itself.
@@ -136,11 +151,12 @@ export function ToolCalls({ card, calls, acts }: Props) {
   const advice = !calls.more && allowed.every((row) => row.advice === allowed[0]?.advice) && allowed[0]?.advice;
   const hasRepeats = allowed.length > 0 && calls.reworded.length > 0 && Boolean(total > 1 || rows[0]?.item) && !filter;
   const hasOneSpeaker = calls.speakers.length === 1;
+  const onlyRow = total === 1 && !ticks && !hasRepeats && rows[0];
   const saidAbove = {
     advice: Boolean(advice),
     reworded: hasRepeats ? calls.reworded : [],
     speaker: hasOneSpeaker,
-    warnings: isList,
+    warnings: isList || Boolean(onlyRow),
     arguments: isForAll ? equalArguments(rows).map(({ name }) => name) : [],
   };
   const heading = headingOf(calls);
@@ -194,6 +210,7 @@ export function ToolCalls({ card, calls, acts }: Props) {
       </header>
       {advice && <p class="warn">{advice}</p>}
       {hasRepeats && <Repeats calls={calls} acts={acts} />}
+      {onlyRow && <Warnings row={onlyRow} />}
       {isList && <SaidOnce rows={rows} />}
       {hasPicker ? <CallPicker list={list}>{table}</CallPicker> : table}
       {isOfItems && showMore && <p>{showMore}</p>}
@@ -212,7 +229,7 @@ export function ToolCalls({ card, calls, acts }: Props) {
           acts={acts}
           reminder={ticks || (!isCallInSight && !isList && !list.alone) ? reminderOf(calls.tool, chosen) : ""}
           scope={isForAll ? scope : ""}
-          isReplaced={list.isReplaced}
+          isReplaced={list.isReplaced || wasEditing}
           onVoted={() => list.answerAlone("")}
         >
           {list.alone && (
@@ -221,6 +238,7 @@ export function ToolCalls({ card, calls, acts }: Props) {
               <Link act={() => list.answerAlone("")}>Back to all</Link>
             </span>
           )}
+          {!hasPicker && <Objectors names={objectorsTo(chosen)} />}
           {ticks && <Tick rows={inSight} ticked={ticks} label={all} />}
           {totalOf(chosen) && <b>{totalOf(chosen)}</b>}
         </CallButtons>

@@ -16,7 +16,9 @@ export type Decision = {
 };
 export type DecisionListState = ReturnType<typeof useDecisionList>;
 
+const OPEN_CARD = ".slot:not([hidden]) > [tabindex]";
 const OUTCOME_MS = 2000; // for which the viewer's own decision keeps its place
+const OTHERS_OUTCOME_MS = 6000; // the same for a colleague's, if nothing else waits
 const STEPS: Record<string, number> = { j: 1, n: 1, k: -1, p: -1 };
 
 /** `waiting` has the most urgent first. */
@@ -50,6 +52,7 @@ export function useDecisionList(waiting: Decision[]) {
   else if (isChanged) place.hold();
   // New lines take their room from the top of the open card, so its buttons stay where they are.
   state.listed = isHeld ? [...arrivals, ...state.listed.map((old) => find(old.key) ?? old)] : waiting;
+  if (state.isOver && !isPointed) state.listed = state.listed.filter(({ key }) => key === state.openKey || find(key));
   state.openKey ||= waiting[0]?.key ?? "";
   state.drawnKeys = new Set([...state.drawnKeys, state.openKey].filter(find));
   if (state.isOver) state.drawnKeys.delete(state.openKey);
@@ -57,6 +60,8 @@ export function useDecisionList(waiting: Decision[]) {
   /** Without a key, it opens the most urgent one. */
   const open = (key = "", wantsFocus = true) => {
     place.release();
+    // The list is about to go, and the focus would fall to the page's body.
+    if (wantsFocus && !waiting.length) focusOn(frame.current?.closest(".run"), "[role=tab][aria-selected=true]");
     Object.assign(state, { openKey: key, listed: waiting, isOver: false, hasActed: false, wantsFocus });
     redraw(undefined);
   };
@@ -86,6 +91,10 @@ function usePlace(frame: RefObject<HTMLElement>) {
   };
 }
 
+function focusOn(scope: Element | null | undefined, selector: string) {
+  scope?.querySelector<HTMLElement>(selector)?.focus({ preventScroll: true });
+}
+
 function isTyping(frame: HTMLElement | null): boolean {
   return Boolean(frame?.querySelector<HTMLInputElement>("input:focus, textarea:focus")?.value);
 }
@@ -111,16 +120,19 @@ export function DecisionList({ list, acts, isFolded, hasKeys, onOpen, outcomeOf 
   };
   const actAndNote: Acts = (action) => {
     state.hasActed = true;
+    // A button loses the focus while it is disabled.
+    if (frame.current?.querySelector("button:focus-visible")) focusOn(frame.current, OPEN_CARD);
     return acts(action).finally(() => setTimeout(() => (state.hasActed = false), OUTCOME_MS));
   };
   useEffect(() => {
-    if (!isOver || !state.hasActed) return undefined;
-    const timer = setTimeout(() => list.open("", Boolean(frame.current?.matches(":focus-within"))), OUTCOME_MS);
+    if (!isOver || (!state.hasActed && waiting.length)) return undefined;
+    const openNext = () => list.open("", Boolean(frame.current?.matches(":focus-within")));
+    const timer = setTimeout(openNext, state.hasActed ? OUTCOME_MS : OTHERS_OUTCOME_MS);
     return () => clearTimeout(timer);
-  }, [isOver]);
+  }, [isOver, waiting.length > 0]);
   useLayoutEffect(() => list.release, []);
   useLayoutEffect(() => {
-    const card = frame.current?.querySelector<HTMLElement>(".slot:not([hidden]) > [tabindex]");
+    const card = frame.current?.querySelector<HTMLElement>(OPEN_CARD);
     if (!card || !state.wantsFocus) return;
     state.wantsFocus = false;
     card.focus({ preventScroll: true });
@@ -152,6 +164,7 @@ export function DecisionList({ list, acts, isFolded, hasKeys, onOpen, outcomeOf 
         >
           <ChevronRight size={14} />
           {decision.line}
+          {!find(decision.key) && <span class="missing">no longer waits</span>}
         </button>
       ))}
     </div>

@@ -81,7 +81,7 @@ export function Dock({ bench, parts, form, resize, ...proposals }: Props) {
           <DecisionList
             key="decisions"
             isFolded={isNarrow && (hasSelection || Boolean(form))}
-            hasKeys={Boolean(bench.keys && me.keys)}
+            hasKeys={bench.keys}
             {...{ list, acts, onOpen, outcomeOf }}
           />
         )}

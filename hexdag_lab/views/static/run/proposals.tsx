@@ -134,6 +134,15 @@ function Brief({ card, acts, isDrawn, select, review }: BriefProps) {
           {!deciding.failed && <Said text={deciding.said} failed={false} />}
           {countdown(card) && <small class="dim">{countdown(card)}</small>}
         </div>
+        {mayVote(card) && (
+          <input
+            class="reason"
+            placeholder="why? (optional)"
+            aria-label="Why"
+            value={deciding.reason}
+            onInput={(event) => deciding.setReason(event.currentTarget.value)}
+          />
+        )}
         {mayApprove && !isDrawn && (
           <button type="button" onClick={select}>
             Show in the graph

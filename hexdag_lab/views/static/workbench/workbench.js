@@ -173,7 +173,10 @@ const CHOICES = { a: "approve", r: "reject", c: "request_changes", Enter: "open"
 
 function pressed(event, root, bench) {
   const at = root.activeElement;
-  if (!bench.keys || !bench.parts.me?.keys || event.ctrlKey || event.metaKey || event.altKey || event.defaultPrevented) return;
+  // In a notebook, "a" adds a cell, and is pressed from habit. There and in an app, no single key votes.
+  const mayVote = bench.parts.me?.keys;
+  if (!mayVote && !at?.closest(".decision-list .card")) return;
+  if (!bench.keys || (!mayVote && event.key === "a") || event.ctrlKey || event.metaKey || event.altKey || event.defaultPrevented) return;
   if (at?.matches("input:not([type=checkbox]), select, textarea, canvas, .talk *, .cases *, .item-table:has(.case-stages) *, .call-editor, .call-editor *")) return;
   const cards = [...root.querySelectorAll(".card[data-proposal], .review[data-proposal]")].filter((one) => one.checkVisibility()), card = at?.closest(".card") ?? cards[0];
   const step = { j: 1, n: 1, k: -1, p: -1 }[event.key], choice = CHOICES[event.key];
@@ -184,7 +187,8 @@ function pressed(event, root, bench) {
     next.focus();
     return void next.scrollIntoView({ block: "nearest" });
   }
-  const button = card.querySelector(`[data-act=${choice}]`) ?? (card.matches(".brief") && card.querySelector("[data-act=open]") || null), reason = card.querySelector("input.reason");
+  const button = card.querySelector(`[data-act=${choice}]`) ?? (card.matches(".brief") && card.querySelector("[data-act=open]") || null), reason = card.querySelector(`:scope:has([data-act=${choice}]) input.reason`);
+  if (!mayVote && !reason && button?.dataset.act !== "open") return;
   if (event.key === "a" && (!scrolledThrough(card, root) || (event.repeat && card.matches(".tool-calls")))) return; // a held key would approve the next call too
   if (event.key === "a" || event.key === "Enter" || !reason) return void button?.click();
   reason.focus();
