@@ -106,9 +106,8 @@ def test_nothing_is_cut_off_or_covered_and_what_decides_is_on_the_first_screen(
         page.wait_for_url(re.compile(rf"page={name}\b"))
         page.get_by_text("Loading …").wait_for(state="detached")
         found[name] = page.evaluate(FAULTS)
-        if name == "Run":  # the question is open, and each proposal has a line
+        if name in ("Decide", "Run"):  # the question is open, and each proposal has a line
             page.locator(".decision-lines").get_by_role("button").first.click()
-        if name in ("Decide", "Run"):
             box = approve_button(page).bounding_box()
             found[name] += (
                 [] if box["y"] + box["height"] <= page.viewport_size["height"] else ["Approve is below the fold"]

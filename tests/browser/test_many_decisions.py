@@ -18,7 +18,7 @@ LAPTOP = {"viewport": {"width": 1280, "height": 720}}
 LANGUAGES = ("Dutch", "French", "German")
 
 
-@hx.tool(approve=True)
+@hx.tool(approve=True, edited=lambda result, arguments: result)
 def publish(site, language, text):
     return "published"
 
@@ -231,6 +231,29 @@ def test_the_warning_of_a_repeated_call_stands_above_its_long_text(lab, address,
     page = pages.open(address, **LAPTOP)
     expect(page.get_by_text("This call differs from what was done")).to_be_in_viewport(ratio=1, timeout=90_000)
     expect(button(page, "It was done")).to_be_in_viewport(ratio=1)
+
+
+def test_on_the_page_decide_three_decisions_are_a_list_but_no_card_in_use_turns_into_a_line(lab, address, pages):
+    run, (first, _) = start_with_proposals(lab, 2)
+    page = pages.open(address.replace("page=Run", "page=Decide"), **LAPTOP)
+    button(page.get_by_role("article", name="Count 2"), "Approve").hover(timeout=90_000)
+    propose(run, 3)
+    expect(page.get_by_role("article")).to_have_count(3)
+
+    page.mouse.move(0, 0)
+    page.reload()
+    expect(lines(page)).to_contain_text(["Count 2 by legal", "Count 3"], timeout=90_000)
+    button(page, "Approve").hover()
+    place = button(page, "Approve").bounding_box()
+    propose(run, 4)
+    expect(lines(page)).to_have_count(3)
+    assert button(page, "Approve").bounding_box() == place
+    button(page, "Approve").click()
+    expect(page.get_by_role("article", name="Count 2")).to_be_visible()
+    assert first.state == "APPLIED"
+    lines(page).first.click()
+    expect(page.locator(".slot:visible")).to_have_count(1)
+    assert pages.errors == []
 
 
 def test_the_graph_takes_the_room_that_a_call_leaves_and_its_edge_is_dragged(lab, address, pages):

@@ -1,35 +1,62 @@
 // The page Decide: the proposals and questions of all runs that wait for a decision.
 
 import { html } from "htm/preact";
-import { useState } from "preact/hooks";
+import { useRef, useState } from "preact/hooks";
 import { AllDecidedCalls } from "../conversation/decided_calls.tsx";
 import { Card } from "../review/card.tsx";
 import { Questions } from "../review/question.tsx";
 import { keyOf } from "../review/tool_calls.tsx";
+import { DecisionList, useDecisionList } from "../run/decision_list.tsx";
+import { decisionsOf } from "../run/proposals.tsx";
 import { ago } from "../workbench/format.js";
 import { Empty } from "../workbench/parts.js";
 
 /** @import { Acts, Go } from "./actions" */
-/** @typedef {{ id: string, run: string, file: string, at: number, seen: string, may_vote: boolean, comes_first: boolean }} Listed */
+/** @typedef {import("../messages").CardData} Listed */
 /**
  * @typedef {object} DecidePage
  * @property {number} own How many decisions the viewer can make.
  * @property {number} others How many only others can.
  * @property {string[]} of_others The cards and questions that have none for the viewer.
- * @property {{ id: string, seen: number }[]} questions
+ * @property {import("../review/question.tsx").Asked[]} questions
  * @property {Listed[]} cards
  * @property {string[]} alike The proposals that can be approved together.
  * @property {Listed[]} expired
  * @property {Listed[]} decided
  */
 
-/** @param {{ data: DecidePage, acts: Acts, go: Go }} props */
-export function Decide({ data, acts, go }) {
+const MIN_LINES = 3; // fewer decisions are whole cards
+
+/** @type {(card: Listed) => boolean} */
+const isOfQueue = (card) => Boolean(card.is_of_queue) || card.calls?.rows[0]?.noun === "case";
+
+/**
+ * Many decisions become a list, which stays one until it is empty. No card that is in use turns into a line.
+ * @param {DecidePage} data
+ * @param {(id: string) => void} review
+ */
+function useInbox({ cards, questions }, review) {
+  const page = useRef(/** @type {HTMLElement | null} */ (null));
+  const isList = useRef(false);
+  const props = { selected: "", select: review, review, hasGraph: false, clashes: [], isInbox: true };
+  const hasQueue = cards.some(isOfQueue) || questions.some(({ noun, item }) => item && noun === "case");
+  const waiting = decisionsOf(cards, questions, props);
+  const fields = /** @type {HTMLInputElement[]} */ ([...(page.current?.querySelectorAll(".card .reason") ?? [])]);
+  const isInUse = page.current?.querySelector(".card:is(:hover, :focus-within)") || fields.some(({ value }) => value);
+  if (!isInUse) isList.current = !hasQueue && (isList.current || waiting.length >= MIN_LINES);
+  const list = useDecisionList(isList.current ? waiting : [], true);
+  isList.current = list.state.listed.length > 0;
+  return { page, list, isList: isList.current };
+}
+
+/** @param {{ data: DecidePage, acts: Acts, go: Go, hasKeys: boolean }} props */
+export function Decide({ data, acts, go, hasKeys }) {
   const { own: count, others, alike, expired, decided } = data;
+  const inbox = useInbox(data, (proposal) => go({ page: "Review", proposal }));
   /** @type {(entry: { id: string }) => boolean} */
   const isOwn = ({ id }) => !data.of_others.includes(id);
   /** @type {(card: Listed) => boolean} */
-  const isFirst = (card) => card.comes_first;
+  const isFirst = (card) => Boolean(card.comes_first);
   const cards = data.cards.filter(isOwn);
   const othersBelow = others - data.cards.filter((card) => isFirst(card) && !isOwn(card)).length;
   const [said, say] = useState("");
@@ -48,14 +75,23 @@ export function Decide({ data, acts, go }) {
       ...${form}
       open=${() => go({ page: "Review", proposal: card.id })}
     />`;
-  // One list, so that a card which is decided keeps what it says.
-  const list = [
+  /** @type {(decision: { key: string }) => unknown} */
+  const outcomeOf = ({ key }) => {
+    const card = decided.find(({ id }) => id === key);
+    return card ? drawn(card) : html`<p>This no longer waits for a decision.</p>`;
+  };
+  const lines = html`<${DecisionList} key="lines" list=${inbox.list} ...${{ acts, hasKeys, outcomeOf }} />`;
+  const stack = [
     ...data.cards.filter(isFirst).map((card) => drawn(card, { compact: true })),
     html`<${Questions} key="own questions" all=${data.questions.filter(isOwn)} acts=${acts} />`,
     ...cards.filter((card) => !isFirst(card)).map((card) => drawn(card, { compact: true })),
     othersBelow > 0 && html`<h3 key="others">${othersBelow} ${othersBelow === 1 ? "waits" : "wait"} for others</h3>`,
     html`<${Questions} key="questions" all=${data.questions.filter((asked) => !isOwn(asked))} acts=${acts} />`,
     ...data.cards.filter((card) => !isOwn(card) && !isFirst(card)).map((card) => drawn(card, { compact: true })),
+  ];
+  // One list, so that a card which is decided keeps what it says.
+  const list = [
+    ...(inbox.isList ? [lines] : stack),
     expired.length > 0 && html`<h3 key="expired">Expired, and still possible</h3>`,
     ...expired.map((card) => drawn(card, { compact: true, folded: !card.may_vote })),
     decided.length > 0 && html`<h3 key="decided">Decided today</h3>`,
@@ -63,9 +99,9 @@ export function Decide({ data, acts, go }) {
     ...decided.map((card) => drawn(card)),
   ];
   const all = `Approve all ${together.length} that only add nodes from the catalog, and that nobody opposes`;
-  return html`<main class="page">
+  return html`<main class="page" ref=${inbox.page}>
     <header>
-      <h2>${count ? `${count} ${count === 1 ? "decision waits" : "decisions wait"}` : nothing}</h2>
+      <h2 tabindex="-1">${count ? `${count} ${count === 1 ? "decision waits" : "decisions wait"}` : nothing}</h2>
       ${cards.length > 0 && html`<span class="dim">in ${runs} · oldest ${ago(oldest)}</span>`}
       ${together.length > 1 && html`<button type="button" onClick=${approveAll}>${all}</button>`}
     </header>

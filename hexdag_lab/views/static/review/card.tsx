@@ -12,7 +12,7 @@ import { useButtonsInSight } from "./buttons_in_sight.ts";
 import { Tested } from "./case_test.tsx";
 import { Barred, Link } from "./controls.tsx";
 import { Answer, Approve, Buttons, type Deciding, isDecided, Limit, mayProposeAgain, mayVote } from "./deciding.tsx";
-import { ProposeAgain, Reject, summaryOf, useDeciding, Withdraw } from "./deciding.tsx";
+import { ProposeAgain, Reject, summaryOf, useDeciding, Why, Withdraw } from "./deciding.tsx";
 import { Terms } from "./evidence.tsx";
 import { Action, Advice, Change, Checks, Facts, Letter, Lost, Notes } from "./facts.tsx";
 import { Objective, outcomeOf, Scores, Since, Vote, Votes, Waits } from "./facts.tsx";
@@ -155,6 +155,7 @@ function Compact({ card, acts, deciding, open }: FormProps) {
               </button>
             )}
           </div>
+          {mayVote(card) && !leadsOn && <Why deciding={deciding} />}
           <p class="dim">{card.renewable ? `expired, proposed ${ago(card.at)}` : countdown(card)}</p>
         </div>
       </div>

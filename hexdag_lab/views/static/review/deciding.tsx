@@ -131,6 +131,17 @@ export const Reject = ({ deciding, label = "Reject" }: Pick<Props, "deciding"> &
   </button>
 );
 
+/** The field for a reason on a short card. */
+export const Why = ({ deciding: { reason, setReason } }: Pick<Props, "deciding">) => (
+  <input
+    class="reason"
+    placeholder="why?"
+    aria-label="Why"
+    value={reason}
+    onInput={(event) => setReason(event.currentTarget.value)}
+  />
+);
+
 export const AskForChanges = ({ deciding: { busy, decide } }: Pick<Props, "deciding">) => (
   <button type="button" data-act="request_changes" disabled={busy} onClick={() => decide("request_changes")}>
     Ask for changes

@@ -21,8 +21,8 @@ const OUTCOME_MS = 2000; // for which the viewer's own decision keeps its place
 const OTHERS_OUTCOME_MS = 6000; // the same for a colleague's, if nothing else waits
 const STEPS: Record<string, number> = { j: 1, n: 1, k: -1, p: -1 };
 
-/** `waiting` has the most urgent first. */
-export function useDecisionList(waiting: Decision[]) {
+/** `waiting` has the most urgent first. On a page, a list `growsDown`; in the dock, it grows up. */
+export function useDecisionList(waiting: Decision[], growsDown = false) {
   const frame = useRef<HTMLElement>(null);
   const [, redraw] = useReducer((count: number) => count + 1, 0);
   const state = useRef({
@@ -50,8 +50,10 @@ export function useDecisionList(waiting: Decision[]) {
   const isHeld = state.isOver || (Boolean(state.openKey) && (isPointed || isTyping(frame.current)));
   if (!isHeld) place.release();
   else if (isChanged) place.hold();
-  // New lines take their room from the top of the open card, so its buttons stay where they are.
-  state.listed = isHeld ? [...arrivals, ...state.listed.map((old) => find(old.key) ?? old)] : waiting;
+  // New lines come where they leave the open card's buttons in their place.
+  const earlier = state.listed.map((old) => find(old.key) ?? old);
+  const held = growsDown ? [...earlier, ...arrivals] : [...arrivals, ...earlier];
+  state.listed = isHeld ? held : waiting;
   if (state.isOver && !isPointed) state.listed = state.listed.filter(({ key }) => key === state.openKey || find(key));
   state.openKey ||= waiting[0]?.key ?? "";
   state.drawnKeys = new Set([...state.drawnKeys, state.openKey].filter(find));
@@ -61,7 +63,8 @@ export function useDecisionList(waiting: Decision[]) {
   const open = (key = "", wantsFocus = true) => {
     place.release();
     // The list is about to go, and the focus would fall to the page's body.
-    if (wantsFocus && !waiting.length) focusOn(frame.current?.closest(".run"), "[role=tab][aria-selected=true]");
+    if (wantsFocus && !waiting.length)
+      focusOn(frame.current?.closest(".run, .page"), "[role=tab][aria-selected=true], h2[tabindex]");
     Object.assign(state, { openKey: key, listed: waiting, isOver: false, hasActed: false, wantsFocus });
     redraw(undefined);
   };
@@ -103,9 +106,9 @@ type Props = {
   list: DecisionListState;
   acts: Acts;
   /** Whether there is only room for the lines. */
-  isFolded: boolean;
+  isFolded?: boolean;
   hasKeys: boolean;
-  onOpen: (decision: Decision) => void;
+  onOpen?: (decision: Decision) => void;
   outcomeOf: (decision: Decision) => ComponentChildren;
 };
 
@@ -116,7 +119,7 @@ export function DecisionList({ list, acts, isFolded, hasKeys, onOpen, outcomeOf 
   const openOne = listed[place];
   const open = (decision: Decision) => {
     list.open(decision.key);
-    onOpen(decision);
+    onOpen?.(decision);
   };
   const actAndNote: Acts = (action) => {
     state.hasActed = true;

@@ -7,7 +7,7 @@ import { Alerts } from "../review/alerts.tsx";
 import { isObjection, Objectors, objectorsTo } from "../review/call_list.tsx";
 import { Card, named } from "../review/card.tsx";
 import { Barred, Said } from "../review/controls.tsx";
-import { Answer, Approve, isDecided, mayVote, Reject, useDeciding, Withdraw } from "../review/deciding.tsx";
+import { Answer, Approve, isDecided, mayVote, Reject, useDeciding, Why, Withdraw } from "../review/deciding.tsx";
 import { doubtHeading } from "../review/doubts.tsx";
 import { Action, Letter, Lost, Relations } from "../review/facts.tsx";
 import { type Asked, Question } from "../review/question.tsx";
@@ -24,6 +24,8 @@ export type ProposalsProps = {
   hasGraph: boolean;
   /** The proposals that the graph leaves out until they are selected. */
   clashes: string[];
+  /** Whether the list is of several runs and has no graph, so that a change has the card with its diff. */
+  isInbox?: boolean;
 };
 
 /** The owner's cancel comes first, then what waits for the viewer. Among those, nodes that wait come before changes. */
@@ -60,22 +62,27 @@ function ofQuestions(all: [Asked, ...Asked[]]): Decision {
   };
 }
 
-function ofProposal(card: CardData, { select, review, hasGraph, clashes }: ProposalsProps): Decision {
+function ofProposal(card: CardData, { select, review, hasGraph, clashes, isInbox }: ProposalsProps): Decision {
   const { id, calls, vote } = card;
   const needs = calls?.needs ?? vote?.needs;
   const objectors = calls ? objectorsTo(calls.rows) : objectionsTo(card).map(({ voter }) => voter);
+  const about = [!calls && `by ${card.by}`, isInbox && `in ${card.file || card.run_label}`].filter(Boolean).join(" ");
   const line = (
     <>
       {!calls && <Letter card={card} />}
-      <Line title={calls ? headingOf(calls) : card.heading} about={calls ? "" : `by ${card.by}`} objectors={objectors}>
+      <Line title={calls ? headingOf(calls) : card.heading} about={about} objectors={objectors}>
         {!calls && vote?.scale && <span class="standing">{vote.scale.standing} · </span>}
         {needs ? ["needs ", <b>{needs}</b>] : card.waits}
       </Line>
     </>
   );
   const open = () => review(id);
-  if (calls || card.answer) {
-    return { key: keyOf(card), line, card: (acts) => <Card card={card} acts={acts} open={open} /> };
+  if (calls || card.answer || isInbox) {
+    return {
+      key: keyOf(card),
+      line,
+      card: (acts) => <Card card={card} acts={acts} open={open} compact={Boolean(isInbox)} />,
+    };
   }
   const isDrawn = hasGraph && !clashes.includes(id);
   return {
@@ -129,20 +136,13 @@ function Brief({ card, acts, isDrawn, select, review }: BriefProps) {
       </div>
       <footer>
         <div class="standing">
+          <Objectors names={objectionsTo(card).map(({ voter }) => voter)} />
           {card.vote ? <Needs card={card} /> : <p>{card.standing[0] ?? card.tally}</p>}
           {/* A row of its own would move the buttons. */}
           {!deciding.failed && <Said text={deciding.said} failed={false} />}
           {countdown(card) && <small class="dim">{countdown(card)}</small>}
         </div>
-        {mayVote(card) && (
-          <input
-            class="reason"
-            placeholder="why? (optional)"
-            aria-label="Why"
-            value={deciding.reason}
-            onInput={(event) => deciding.setReason(event.currentTarget.value)}
-          />
-        )}
+        {mayVote(card) && <Why deciding={deciding} />}
         {mayApprove && !isDrawn && (
           <button type="button" onClick={select}>
             Show in the graph

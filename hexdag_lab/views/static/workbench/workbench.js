@@ -156,7 +156,7 @@ function Pages({ bench, View }) {
   const shown = {
     Review: () => (data.card && data.card.id !== place.proposal ? loading : html`<${Review} data=${data} acts=${acts} go=${go} pages=${me.pages} />`),
     Studies: () => html`<${Studies} data=${data} channel=${bench} go=${go} />`,
-    Decide: () => html`<${Decide} data=${data} acts=${acts} go=${go} />${data.cards.length > 0 && me.keys && html`<${Keys} bench=${bench} />`}`, Runs: () => html`<${Runs} data=${data} go=${go} />`,
+    Decide: () => html`<${Decide} data=${data} acts=${acts} go=${go} hasKeys=${bench.keys} />${data.cards.length > 0 && me.keys && html`<${Keys} bench=${bench} />`}`, Runs: () => html`<${Runs} data=${data} go=${go} />`,
     Compare: () => data.is_queue ? html`<main class="page"><h2>Health of ${place.run}</h2><${LiveHealth} key=${place.run} parts=${parts} go=${go} acts=${me.name ? acts : undefined} /></main>` : html`<${Compare} data=${data} run=${parts.run} nav=${place.file ? { runs: nav.runs_of_file } : nav} go=${go} />`, Agents: () => html`<${Agents} data=${data} />`,
     Workers: () => html`<${Workers} data=${data} acts=${acts} />`, Drafts: () => html`<${Drafts} data=${data} acts=${me.name ? acts : undefined} />`,
   };
