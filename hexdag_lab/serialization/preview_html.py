@@ -34,10 +34,17 @@ def _markdown(text: str) -> str:
     """Render Markdown without raw HTML, and without images, whose addresses could carry data to another host."""
     from markdown_it import MarkdownIt  # workers never need it
 
-    parser = MarkdownIt("js-default", {"breaks": True}).disable(["image", "reference", "entity"])
+    parser = MarkdownIt("js-default", {"breaks": True}).disable(["reference", "entity"])
     parser.validateLink = lambda url: url.lower().startswith(("http://", "https://", "mailto:"))
     parser.inline.ruler.before("emphasis", "product", _keep_product)
+    parser.add_render_rule("image", _link_to_image)
     return str(parser.render(safe(text)))
+
+
+def _link_to_image(_renderer: Any, tokens: Any, index: int, *_: Any) -> str:
+    image = tokens[index]
+    label = f"image: {image.content}" if image.content else "image"
+    return f'<a href="{escape(image.attrs["src"])}">[{escape(label)}]</a>'
 
 
 def _keep_product(state: Any, is_silent: bool) -> bool:

@@ -105,6 +105,16 @@ def test_a_search_marks_its_hits_as_text_and_fits_a_phone(lab, address, pages):
     assert (tab.locator("img").count(), pages.errors, pages.foreign()) == (0, [], [])
 
 
+def test_an_opened_hit_shows_its_row_of_a_long_table(lab, address, pages):
+    lab.add_agent(hx.Agent("clerk", run=lambda inputs: [{"note": f"n{row}", "units": row} for row in range(300)]))
+    lab.start(hx.Dag.of(hx.task("clerk", "Count"))).wait(30)
+    page = pages.open(address)
+    page.get_by_role("searchbox").fill("n150")
+    page.locator(".is-hit").get_by_role("button", name="Count").click()
+    expect(page.locator(".has-match")).to_contain_text("n150")
+    expect(page.locator(".has-match")).to_be_in_viewport()
+
+
 def test_a_chip_of_the_header_finds_its_node_in_a_graph_that_was_not_loaded(lab, address, pages):
     with pytest.raises(hx.RunFailed):
         lab.start(catalogue(report="fail no ink")).wait(30)
@@ -123,11 +133,13 @@ from tests.views.teams import catalogue, team
 lab = hx.Lab("inline", "memory://")
 for agent in team():
     lab.add_agent(agent)
-pn.Column(widgets.Findings(lab.start(catalogue()), height=400)).servable()
+lab.add_agent(hx.Agent("clerk", run=lambda inputs: [{"units": row} for row in range(300)]))
+dag = catalogue().add_node(hx.task("clerk", "Count"))
+pn.Column(widgets.Findings(lab.start(dag), height=400)).servable()
 """
 
 
-def test_the_widget_shows_and_searches_the_findings_in_a_panel_app(start, port, pages, tmp_path, axe):
+def test_the_widget_shows_saves_and_searches_the_findings_in_a_panel_app(start, port, pages, tmp_path, axe):
     (tmp_path / "app.py").write_text(APP)
     where = ["--address=127.0.0.1", f"--port={port}", f"--allow-websocket-origin=127.0.0.1:{port}"]
     start("panel", "serve", "app.py", *where, PYTHONPATH=str(Path(__file__).parents[2])).line("process id", 120)
@@ -138,6 +150,9 @@ def test_the_widget_shows_and_searches_the_findings_in_a_panel_app(start, port, 
     page.get_by_role("button", name="Review × 3").click()
     page.get_by_role("button", name="Review German").click()
     expect(page.locator(".is-member .hx-result")).to_have_text("A snap hook in German")
+    with page.expect_download() as saved:
+        page.get_by_text("Save as CSV").click()
+    assert saved.value.path().read_text("utf-8").split()[-1] == "299"
     page.evaluate(axe)
     assert settled(lambda: faults(page, ".hexdag-workbench")) == []
     page.get_by_role("searchbox").fill("dealers")

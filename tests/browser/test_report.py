@@ -94,6 +94,18 @@ def test_a_button_of_the_dashboard_saves_it(pages: Pages) -> None:
             assert "<title>Count to one</title>" in saved.value.path().read_text("utf-8")
 
 
+def test_below_findings_the_history_is_folded(pages: Pages, tmp_path: Path) -> None:
+    with hx.Lab(pool="inline", store="memory://") as lab:
+        lab.add_agent(hx.Agent("writer", run=lambda inputs: "Done"))
+        run = lab.start(hx.Dag.of(hx.task("writer", "Write")))
+        run.wait(30)
+        page = pages.open(run.report(tmp_path / "run.html").as_uri())
+    page.locator("#graph [data-node=write]").wait_for()
+    assert not page.get_by_role("table", name="Versions").is_visible()
+    page.get_by_role("heading", name="Versions").click()
+    page.get_by_role("table", name="Versions").wait_for()
+
+
 def test_words_of_others_stay_words(file: Path, pages: Pages) -> None:
     said: list[str] = []
     context = pages.open("about:blank").context

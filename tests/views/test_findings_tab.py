@@ -12,8 +12,8 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.views.model import result_search
-from hexdag_lab.views.model.findings import final_nodes
-from hexdag_lab.views.session.findings_tab import PAGE
+from hexdag_lab.views.model.findings import all_groups, final_nodes
+from hexdag_lab.views.session.findings_tab import PAGE, QUOTED
 from hexdag_lab.views.session.workbench import Workbench
 from tests.agents.computing import kit
 from tests.agents.conftest import serve as serve
@@ -93,11 +93,33 @@ def test_the_final_answer_comes_whole_and_first_and_then_later_waves_by_agent(la
     assert tab.lines() == [
         ("Report", "done", "All is well."),
         ("Letter", "done", "Dear dealers"),
-        ("Review × 3", "done", "Dutch, French and German"),
+        ("Review × 3", "done", ""),
         ("Glossary", "done", "A glossary"),
     ]
     assert [part["text"] for part in tab.parts["open_findings"]["report"]["result"]] == ["All is **well**."]
     assert (list(tab.parts["open_findings"]), tab.parts["final_results"]) == (["report"], [])
+
+
+def test_a_folded_group_has_the_beginnings_of_its_first_results(lab, open_tab):
+    found = open_tab(rested(lab, catalogue())).parts["findings_rows"]["group review_dutch"]["found"]
+    assert found == [(language, f"A snap hook in {language}") for language in ("Dutch", "French", "German")]
+    rows = open_tab(rested(lab, in_groups(40, 20, "fail no ink"))).parts["findings_rows"]
+    names = [name for row in rows.values() for name, _ in row.get("found", ())]
+    assert (len(names), names[0]) == (QUOTED, "21")
+
+
+def test_like_tasks_of_two_waves_share_a_group_unless_one_builds_on_another(lab):
+    fix = hx.task("referee", "Fix").after("edition_draft")
+    editions = [hx.task("editor", f"Edition {name}").after("edition_draft") for name in ("Dutch", "French")]
+    late = hx.task("editor", "Edition Polish").after("fix")
+    run = rested(lab, hx.Dag.of(hx.task("editor", "Edition draft"), fix, *editions, late))
+    groups = [group.nodes for group in all_groups(run.state)]
+    assert groups == [("edition_dutch", "edition_french", "edition_polish"), ("fix",), ("edition_draft",)]
+
+
+def test_a_final_answer_has_its_whole_question_as_its_title(lab, open_tab):
+    question = "Which clinic should we fix first, and by how many minutes is it above the others?"
+    assert open_tab(rested(lab, hx.Dag.of(hx.task("writer", question)))).lines()[0][0] == question
 
 
 def test_many_last_nodes_are_a_sweep_and_no_answer():
@@ -188,6 +210,20 @@ def test_the_reason_for_a_no_is_hidden_with_its_task(lab, open_tab):
     assert (no["verb"], no["reason"]) == ("rejected", "")
 
 
+def which_day() -> str:
+    return hx.context().question("Which day?", options=["Monday", "Friday"])
+
+
+def test_a_persons_answer_to_a_question_is_among_the_decisions(lab, open_tab):
+    run = lab.start(hx.Dag.of(which_day, hx.task("writer", "Plan").after("which_day")))
+    tab = open_tab(run)
+    tab.ask_for(decisions=10)
+    run.wait_for_inbox(30)[0].answer("dana", "Friday")
+    [answer] = until(lambda: tab.parts["findings_decisions"]["listed"])
+    words = [answer[key] for key in ("by", "verb", "subject", "reason")]
+    assert words == ["dana", "answered", "“Which day?” in which_day", "Friday"]
+
+
 # -- search
 
 
@@ -207,6 +243,7 @@ def first_match(value: Any, text: str) -> str | None:
         ("新しいｶﾗﾋﾞﾅです", "カラビナ", "新しい[ｶﾗﾋﾞﾅ]です"),
         ("a (b+) c", "(b+)", "a [(b+)] c"),
         ({"rows": [{"city": "Kraków", "units": 4120}]}, "4120", "units: [4120]"),
+        ([{"units": units} for units in range(300)], "299", "row 300 · units: [299]"),
         ({"Kraków": 3}, "KRAKÓW", "[Kraków]"),
         ({"password": "swordfish"}, "fish", None),
         (f"Use {KEY} for it", "a1B2", None),
@@ -237,7 +274,16 @@ def test_a_word_is_found_in_any_cell_and_label_of_a_table_but_not_in_its_secret_
     table = pd.DataFrame({"fruit": ["plum"] * 20_000 + ["kiwi"], "password": "swordfish"})
     tab = open_tab(returning(lab, {"stock": table.rename(index={15_000: "Oslo"})}))
     found = [tab.search(text) for text in ("kiwi", "oslo", "swordfish")]
-    assert found == [{"work": "fruit: [kiwi]"}, {"work": "stock: [Oslo]"}, {}]
+    assert found == [{"work": "row 20,001 · fruit: [kiwi]"}, {"work": "row 15,001 · stock: [Oslo]"}, {}]
+
+
+def test_titles_and_errors_are_searched_too(lab, open_tab):
+    tab = open_tab(rested(lab, catalogue(report="fail no column 'price'")))
+    assert (tab.search("letter"), tab.search("no column")) == (
+        {"letter": "[Letter]"},
+        {"report": "ValueError: [no column] 'price'"},
+    )
+    assert [hit["state"] for hit in tab.parts["findings_search"]["hits"]] == ["failed"]
 
 
 class Witness:
@@ -311,7 +357,7 @@ def test_the_words_and_the_table_of_an_answer_are_searched(lab, open_tab, serve)
     tab = open_tab(run)
     assert (tab.search("SELLS MOST"), tab.search("4321")) == (
         {"answer": "The south [sells most]."},
-        {"answer": "units: [4321]"},
+        {"answer": "row 4,322 · units: [4321]"},
     )
 
 

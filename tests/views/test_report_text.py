@@ -107,6 +107,18 @@ def test_nothing_with_preview_false_is_anywhere_in_a_report(lab, page_of):
     assert "LOVELACE" not in everything_in(page)
 
 
+def test_a_new_run_is_said_plainly_and_what_follows_a_notebooks_cells_is_no_decision(lab, page_of):
+    run = lab.start(hx.Dag.of(load))
+    run.wait(30)
+    run.rerun("load")
+    run.wait(30)
+    run.proposed(None, hx.Changeset.on(run.dag).with_results({"load": None}), "as in clinic.ipynb", notebook="clinic.ipynb")
+    run.wait(30)
+    text = text_of(page_of(run))
+    assert "dana asked for a new run of load" in text
+    assert "as in clinic.ipynb" not in text
+
+
 def test_a_key_in_the_goal_or_in_a_result_is_masked(lab, page_of):
     lab.add_agent(hx.Agent("writer", run=echo))
     run = lab.start(hx.Dag.of(hx.task("writer", f"Log in with {KEY}", title="Log in")), goal=f"Use {KEY} well")

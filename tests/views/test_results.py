@@ -20,6 +20,8 @@ from hexdag_lab.views.model.result_parts import parts_of_preview, parts_of_value
 from hexdag_lab.views.model.table_cells import format_column
 from hexdag_lab.views.model.table_files import table_file
 from hexdag_lab.views.render.finding import finding_html, finding_text, result_html, words_html
+from hexdag_lab.views.session import table_requests
+from hexdag_lab.views.session.run_parts import ONLY_SHOWS, FindingsPart, WavesPart
 from hexdag_lab.views.session.user_session import Identity
 from hexdag_lab.views.session.workbench import DECIDING, OUT_OF_SCOPE, Workbench
 
@@ -249,6 +251,44 @@ def test_a_widget_of_cards_saves_no_table_of_a_node(lab):
     bench.stop()
 
     assert answer == {"t": "done", "n": 1, "text": OUT_OF_SCOPE}
+
+
+def answer_of(part_type, lab, run, request):
+    answers = SimpleQueue()
+    screen = part_type(lab, run, answers.put)
+    screen.receive({**request, "n": 1})
+    answer = answers.get(timeout=60)
+    screen.stop()
+    return answer
+
+
+def test_the_widget_of_findings_saves_a_large_table_and_other_widgets_say_that_they_cannot(lab):
+    run = finished(lab, records)
+    [part] = finding_of(run.view, "table")["result"]
+    request = {"t": "table_file", "address": part["address"]}
+
+    assert answer_of(FindingsPart, lab, run, request)["answer"] == table_file(run.view, part["address"])
+    assert answer_of(WavesPart, lab, run, request)["text"] == ONLY_SHOWS
+    assert answer_of(FindingsPart, lab, run, {"t": "report"})["text"] == ONLY_SHOWS
+
+
+def test_a_page_hears_of_a_file_that_could_not_be_written(lab, monkeypatch):
+    run = finished(lab, records)
+    [part] = finding_of(run.view, "table")["result"]
+    monkeypatch.setattr(table_requests, "table_file", lambda *_: 1 / 0)
+
+    answer = answer_of(FindingsPart, lab, run, {"t": "table_file", "address": part["address"]})
+
+    assert "could not be written (ZeroDivisionError)" in answer["text"]
+
+
+def test_an_image_in_markdown_is_named_in_a_line_and_is_a_link_in_a_report(lab):
+    run = finished(lab, lambda: "# Site\n\n![map](https://example.invalid/a.png) and [plan](https://example.invalid/b)")
+
+    html = finding_html(finding_of(run.view, "table"))
+
+    assert finding_line(run.view, "table")["text"] == "Site: [image: map] and plan"
+    assert '<a href="https://example.invalid/a.png">[image: map]</a>' in html
 
 
 def test_no_file_is_made_of_a_result_that_has_been_replaced(lab):

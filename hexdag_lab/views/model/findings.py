@@ -23,6 +23,7 @@ from .wording import clean
 
 MAX_FINAL = 6  #: last nodes; more of them are a sweep, and no answer
 MAX_TITLE = 120  #: characters
+MAX_QUESTION = 300  #: characters
 MAX_REASON = 2000  #: characters
 _VERBS = {
     Choice.APPROVE: "approved",
@@ -33,7 +34,7 @@ _VERBS = {
 
 
 class TaskGroup(NamedTuple):
-    """The tasks of one agent in one wave."""
+    """The tasks of one agent in one wave, and like tasks of earlier waves on which they do not build."""
 
     wave: int
     agent: str
@@ -70,7 +71,30 @@ def _groups_of(dag: Dag, seats: Mapping[str, Seat]) -> list[TaskGroup]:
         if spec.agent is not None and (is_task(spec) or spec.answer is not None or spec.agent in computing):
             members.setdefault((dag.level(name), spec.agent), []).append(name)
     groups = [TaskGroup(wave, agent, tuple(sorted(names, key=natural))) for (wave, agent), names in members.items()]
-    return sorted(groups, key=lambda group: (-group.wave, natural(group.agent)))
+    return _join_like_groups(dag, sorted(groups, key=lambda group: (-group.wave, natural(group.agent))))
+
+
+def _join_like_groups(dag: Dag, groups: Sequence[TaskGroup]) -> list[TaskGroup]:
+    """A correction above "Edition Polish" moves it to a later wave, but it is still one of the editions."""
+    joined: list[TaskGroup] = []
+    places: dict[tuple[str, str], int] = {}  # by agent, and the first word of all titles
+    for group in groups:
+        word = shared_start([node_title(dag, name) for name in group.nodes]).partition(" ")[0]
+        place = places.get((group.agent, word)) if word else None
+        if place is None or _builds_on(dag, joined[place], group):
+            places[group.agent, word] = len(joined)
+            joined.append(group)
+        else:
+            nodes = sorted(joined[place].nodes + group.nodes, key=natural)
+            joined[place] = joined[place]._replace(nodes=tuple(nodes))
+    return joined
+
+
+def _builds_on(dag: Dag, later: TaskGroup, earlier: TaskGroup) -> bool:
+    names = set(later.nodes)
+    while names and names.isdisjoint(earlier.nodes):
+        names = {up for name in names for up in dag.dependencies(name) if dag.level(up) >= earlier.wave}
+    return bool(names)
 
 
 @last_answer
@@ -86,6 +110,14 @@ def final_nodes(dag: Dag) -> list[str]:
 def node_title(dag: Dag, name: str) -> str:
     task = task_of(dag.nodes[name]) if name in dag else None
     return name if task is None else clean(task.shown_title, MAX_TITLE)
+
+
+def long_title(dag: Dag, name: str) -> str:
+    """Return the title, or the whole question if the title is only its first words."""
+    task = task_of(dag.nodes[name])
+    if task is None or (task.shown_title == task.title and not task.title.endswith("…")):
+        return node_title(dag, name)
+    return clean(masked_words(task.text), MAX_QUESTION)
 
 
 def group_title(dag: Dag, nodes: Sequence[str]) -> str:

@@ -40,6 +40,7 @@ class FindingsRow(TypedDict):
     mark: NotRequired[str]
     began: NotRequired[float]  # of the attempt at work, in unix seconds
     awaits_decision: NotRequired[bool]
+    found: NotRequired[list[tuple[str, str]]]  # of a group's first finished tasks: the name, and how the result begins
 
 
 class ListedTasks(TypedDict):
@@ -68,6 +69,7 @@ class SearchHit(TypedDict):
     node: str
     title: str
     agent: str
+    state: FindingPhase
     snippet: tuple[str, str, str]  # before the match, the match, and after it
 
 

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
-from hexdag_lab.core.base.wording import listed, natural
+from hexdag_lab.core.base.wording import listed, natural, shortened
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.machine.explain.outdated import outdated
 from hexdag_lab.core.machine.state import RunState
@@ -14,10 +14,10 @@ from hexdag_lab.runtime.publish.run_view import RunView
 
 from .boxes.grouping import MIN_STACK, MIN_TASK_STACK
 from .finding import finding_line, is_hidden
-from .findings import all_groups, final_nodes, group_title, node_title, shared_start
+from .findings import all_groups, final_nodes, group_title, long_title, node_title, shared_start
 from .findings_data import FindingsRow
 
-MAX_NAMED = 3  #: tasks in the line of their group
+MAX_FOUND = 120  #: characters of a result in the row of its group
 MAX_AWAITED = 2  #: nodes in the line of one that waits for them
 #: A group shows the task that comes first here.
 _URGENCY = (NodeState.FAILED, NodeState.RUNNING, NodeState.SUSPENDED, NodeState.BLOCKED, NodeState.READY)
@@ -31,7 +31,8 @@ class TaskRows:
         self._dag, self._seats = dag, state.seats
         self.final = final_nodes(dag) if groups else []
         self.groups: list[Sequence[str]] = []
-        self.labels: dict[str, tuple[str, str]] = {}  # by a group's first node: its title, and its tasks in a line
+        self.titles: dict[str, str] = {}  # of the groups, by their first nodes
+        self.endings: dict[str, str] = {}  # what tells a task from the others of its group, such as "French"
         for group in groups:
             self._add(dag, [name for name in group.nodes if name not in self.final])
         tasks = [name for nodes in self.groups for name in nodes]
@@ -48,14 +49,17 @@ class TaskRows:
             self.groups += [[name] for name in nodes]
             return
         self.groups.append(nodes)
-        endings = [title.removeprefix(start).strip() or title for title in titles]
-        self.labels[nodes[0]] = group_title(dag, nodes), listed(endings, most=MAX_NAMED)
+        self.titles[nodes[0]] = group_title(dag, nodes)
+        for name, title in zip(nodes, titles, strict=True):
+            self.endings[name] = title.removeprefix(start).strip() or title
 
 
 def task_row(view: RunView, name: str) -> FindingsRow:
     record = view.state.nodes[name]
     line = finding_line(view, name)
     row = FindingsRow(title=line["title"], agent=line["agent"], state=line["state"], text=line["text"])
+    if name in final_nodes(view.state.dag):  # its row has the whole width
+        row["title"] = long_title(view.state.dag, name)
     if line["mark"]:
         row["mark"] = line["mark"]
     if _awaits_decision(view.state, name):
@@ -74,12 +78,13 @@ def _unfinished_above(state: RunState, name: str) -> str:
     return listed([*titles, *others])
 
 
-def group_row(view: RunView, rows: TaskRows, nodes: Sequence[str]) -> FindingsRow:
-    """Return the line of a group: the names of its tasks, or the one that most needs a look."""
+def group_row(view: RunView, rows: TaskRows, nodes: Sequence[str], quoted: Mapping[str, FindingsRow]) -> FindingsRow:
+    """Return the row of a group: the task that most needs a look, and how the results of the `quoted` ones begin."""
     state = view.state
-    title, names = rows.labels[nodes[0]]
     unfinished = [name for name in nodes if state.nodes[name].state is not NodeState.SUCCEEDED]
-    row = FindingsRow(title=title, agent=state.dag.nodes[nodes[0]].agent or "", state="done", text=names)
+    row = FindingsRow(title=rows.titles[nodes[0]], agent=state.dag.nodes[nodes[0]].agent or "", state="done", text="")
+    if quoted:
+        row["found"] = [(rows.endings[name], shortened(line["text"], MAX_FOUND)) for name, line in quoted.items()]
     if stale := len(outdated(state).keys() & nodes):
         row["mark"] = f"{stale:,} stale"
     if not unfinished:

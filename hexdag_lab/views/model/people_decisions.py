@@ -6,17 +6,19 @@ import json
 from collections.abc import Iterator, Sequence
 
 from hexdag_lab.core.base.secrets import masked_words
+from hexdag_lab.core.base.wording import listed
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.discussion.events import TurnBegan
 from hexdag_lab.core.machine.explain.title import title_of
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
-from hexdag_lab.core.runs.question import WAS_DONE, Ask
+from hexdag_lab.core.runs.question import WAS_DONE, Ask, Question
 
 from .findings import MAX_REASON, MAX_TITLE, PersonDecision, decisions_of_people, is_hidden, node_title
 from .tool_calls import is_person
 from .wording import clean
 
+MAX_NAMED = 5  #: nodes or inputs of a change
 MAX_SUBJECT = 400  #: characters, with the text of a question
 
 
@@ -29,6 +31,13 @@ def all_decisions(state: RunState, events: Sequence[ev.AnyEvent], viewer: str) -
     return sorted(decisions, key=lambda decision: decision["at"])
 
 
+def answers_of_people(state: RunState) -> Iterator[PersonDecision]:
+    """Yield the answers that count now. Only the journal also has those that a later attempt has replaced."""
+    for question in state.questions.values():
+        if question.value is not None and _is_human(state, question.by):
+            yield _answer(state, question, question.ask, question.answered_at or question.at)
+
+
 def _is_human(state: RunState, name: str) -> bool:
     return name == state.owner or is_person(state, name)
 
@@ -39,7 +48,15 @@ def _own_changes(state: RunState, proposal: Proposal) -> Iterator[PersonDecision
     for name in change.noted:
         text = " ".join(note.text for note in change.notes[name].added)
         yield _decision(proposal.at, proposal.by, "sent a note to", node_title(state.dag, name) + outcome, text)
-    if change.nodes or not change.noted:
+    if proposal.follows and not outcome:  # running a cell is no decision; the versions list it
+        return
+    is_rerun = not (change.nodes or change.edges or change.notes or change.operations or any(change.results.values()))
+    if is_rerun:
+        titles = listed([node_title(state.dag, name) for name in sorted(change.results)], most=MAX_NAMED)
+        verb = "gave new data for" if change.inputs else "asked for a new run of"
+        subject = listed(sorted(change.inputs), most=MAX_NAMED) if change.inputs else titles
+        yield _decision(proposal.at, proposal.by, verb, subject + outcome, proposal.reason)
+    elif change.nodes or not change.noted:
         verb = "proposed a change:" if outcome else "made a change:"
         yield _decision(proposal.at, proposal.by, verb, title_of(state, proposal) + outcome, proposal.reason)
 
@@ -50,20 +67,20 @@ def _answers_and_messages(state: RunState, events: Sequence[ev.AnyEvent]) -> Ite
         if isinstance(event, ev.QuestionAsked):
             asks[event.question] = event.ask
         elif isinstance(event, ev.QuestionAnswered) and event.value is not None and _is_human(state, event.by):
-            yield _answer(state, event, asks[event.question], json.loads(event.value))
+            yield _answer(state, event, asks[event.question], event.at)
         elif isinstance(event, TurnBegan) and event.occasion == "message" and _is_human(state, event.by):
             yield _decision(event.at, event.by, "told", event.agent, event.text)
 
 
-def _answer(state: RunState, event: ev.QuestionAnswered, ask: Ask, value: object) -> PersonDecision:
-    title = node_title(state.dag, event.node)
+def _answer(state: RunState, answer: ev.QuestionAnswered | Question, ask: Ask, at: float) -> PersonDecision:
+    title, value = node_title(state.dag, answer.node), json.loads(answer.value or "null")
     if ask.takes_result:  # its text and the given result are as private as the call's arguments
         option = value if isinstance(value, str) else WAS_DONE
-        return _decision(event.at, event.by, "answered", f"whether an action of {title} was done", option)
-    if any(is_hidden(version.dag, event.node) for version in state.versions):
-        return _decision(event.at, event.by, "answered", f"a question of {title}", "")
+        return _decision(at, answer.by, "answered", f"whether an action of {title} was done", option)
+    if any(is_hidden(version.dag, answer.node) for version in state.versions):
+        return _decision(at, answer.by, "answered", f"a question of {title}", "")
     text = value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)
-    return _decision(event.at, event.by, "answered", f"“{ask.text}” in {title}", text)
+    return _decision(at, answer.by, "answered", f"“{ask.text}” in {title}", text)
 
 
 def _decision(at: float, by: str, verb: str, subject: str, reason: str) -> PersonDecision:

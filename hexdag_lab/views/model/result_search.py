@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 from bisect import bisect_left, bisect_right
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator, Sequence
 from typing import Any
 from unicodedata import normalize
 
@@ -21,10 +21,12 @@ from hexdag_lab.support.environment_secrets import environment_secrets
 
 PIECE = 50_000  #: characters that are searched at once
 BEFORE, AFTER = 50, 110  #: characters around a match
+FIRST_ROWS = 10  #: a match in a later row names that row
 _MARKDOWN = re.compile(r"^#{1,6} |^[-*>] |^[-:| ]{5,}$|^\| |\*\*|`", re.MULTILINE)
 _CONTAINERS = (dict, list, tuple, set, frozenset)
 
 Snippet = tuple[str, str, str]
+_Batch = tuple[str, list[Any], Sequence[int]]  #: a name, cells, and their rows from 1; 0 for a cell in no row
 
 
 def fold(text: str) -> str:
@@ -40,13 +42,18 @@ def as_line(text: str) -> str:
 
 def search_value(value: Any, wanted: str) -> Iterator[Snippet | None]:
     """Yield the matches of a folded text, and None after each piece without one, so that the caller can give up."""
-    for name, cells in _fields(value):
-        texts = [str(cell) for cell in cells]
+    for name, cells, rows in _fields(value):
+        texts = [str(cell) if _is_text(cell) else "" for cell in cells]
         is_short = sum(map(len, texts)) <= 10 * PIECE
         if not is_short or _may_contain("\n".join(texts), wanted):  # far quicker than a look at each
-            for text in texts:
-                yield from _search_text(name, text, wanted)
+            for text, row in zip(texts, rows, strict=False):
+                yield from (snippet and _with_row(snippet, row) for snippet in _search_text(name, text, wanted))
         yield None
+
+
+def _with_row(snippet: Snippet, row: int) -> Snippet:
+    before, match, after = snippet
+    return snippet if row <= FIRST_ROWS else (f"row {row:,} · {before}", match, after)
 
 
 def _may_contain(text: str, wanted: str) -> bool:
@@ -55,32 +62,37 @@ def _may_contain(text: str, wanted: str) -> bool:
     return word in fold(text.replace("**", "").replace("`", "")) and wanted in fold(as_line(text))
 
 
-def _fields(value: Any) -> Iterator[tuple[str, list[Any]]]:
-    """Yield all simple values in batches, each with the name of its field or column, by which a secret is known."""
-    todo: list[tuple[str, Any]] = [("", [value])]
+def _fields(value: Any) -> Iterator[_Batch]:
+    """Yield all values in batches, each with the name of its field or column, by which a secret is known."""
+    todo: list[tuple[str, Any, int]] = [("", [value], 0)]
     seen: dict[int, Any] = {}  # a list may contain itself
     while todo:
-        name, container = todo.pop()
+        name, container, outer_row = todo.pop()
         if id(container) in seen:
             continue
         seen[id(container)] = container
-        for field, cells in _batches(name, container):
-            inner = [cell for cell in cells if _is_container(cell)]
-            todo += [(field, cell) for cell in reversed(inner)]
-            yield field, [cell for cell in cells if _is_text(cell)]
+        for field, cells, own_rows in _batches(name, container):
+            rows = [outer_row] * len(cells) if outer_row > FIRST_ROWS else own_rows
+            inner = [(field, cell, row) for cell, row in zip(cells, rows, strict=False) if _is_container(cell)]
+            todo += reversed(inner)
+            yield field, cells, rows
 
 
-def _batches(name: str, container: Any) -> Iterable[tuple[str, list[Any]]]:
+def _batches(name: str, container: Any) -> Iterator[_Batch]:
     if isinstance(container, dict):
-        yield from ((str(key), [cell]) for key, cell in container.items())
+        yield from ((str(key), [cell], [0]) for key, cell in container.items())
         yield from _batches("", list(container))
     elif isinstance(container, _CONTAINERS):
         cells = list(container)
-        yield from ((name, masked_argv(cells[start : start + CHUNK])) for start in range(0, len(cells), CHUNK))
+        for start in range(0, len(cells), CHUNK):
+            yield name, masked_argv(cells[start : start + CHUNK]), range(start + 1, start + CHUNK + 1)
     else:
+        start = 0
+        is_array = hasattr(container, "ravel") and getattr(container, "ndim", 1) != 1  # its cells come as one column
         for column, cells in cell_chunks(container):
-            yield column or name, cells
-            yield "", [column]
+            yield column or name, cells, [0] * len(cells) if is_array else range(start + 1, start + CHUNK + 1)
+            yield "", [column], [0]
+            start = 0 if is_array else (start + len(cells)) % len(container)
 
 
 def _is_container(value: Any) -> bool:

@@ -26,7 +26,6 @@ from .finding import finding_html
 
 MAX_TITLE = 300  #: characters
 MAX_QUESTIONS = 30  #: a run with more of them is read like a team's
-MAX_IN_TITLE = 5  #: questions
 MAX_OPEN = 8  #: findings that are unfolded, and tasks of a group that is
 MAX_BYTES = 2_500_000  #: of all findings; the longest are shortened to fit
 CELL_MARKUP = 45  #: bytes around the text of a table's cell
@@ -49,22 +48,22 @@ def report_text(state: RunState, view: RunView | None, decisions: Sequence[Perso
     bodies = _bodies(found, answers)
 
     goal = safe(masked_words(state.discussion.goal)).strip()
-    subjects = [goal] if goal else [found[name]["question"] for name in questions if name in found]
+    subject = found[questions[0]]["question"] if found and len(questions) == 1 else goal
     sections = {}
     if found and answers:
-        word = "Answer" if subjects or findings.has_tasks(state) else "Result"
+        word = "Answer" if subject or findings.has_tasks(state) else "Result"
         heading = word if len(answers) == 1 else f"{word}s"
-        sections[heading] = "".join(_answer(found[name], bodies[name], questions, subjects) for name in answers)
+        sections[heading] = "".join(_answer(found[name], bodies[name], questions, subject) for name in answers)
     if found and groups:
         is_open = len(names) - len(answers) <= MAX_OPEN
         sections["Findings"] = "".join(_group(state, group, found, bodies, is_open=is_open) for group in groups)
     if decisions:
         sections["Decisions of people"] = _decisions(decisions)
 
-    html = _header(state, subjects, list(sections), sum(decision["is_no"] for decision in decisions))
+    html = _header(state, subject, list(sections), sum(decision["is_no"] for decision in decisions))
     for heading, body in sections.items():
         html += f'<section id="{_anchor(heading)}"><h2>{heading}</h2>{body}</section>'
-    title = clean(" · ".join(subjects), MAX_TITLE) or f"{state.run}: {status_text(state)}, v{state.version}"
+    title = clean(subject, MAX_TITLE) or f"{state.run}: {status_text(state)}, v{state.version}"
     return ReportOpening(
         title, f'<article class="reading">{html}</article>', names if findings.has_tasks(state) else []
     )
@@ -89,15 +88,11 @@ def _anchor(heading: str) -> str:
     return f"the-{heading.split(maxsplit=1)[0].lower()}"
 
 
-def _header(state: RunState, subjects: Sequence[str], headings: Sequence[str], noes: int) -> str:
+def _header(state: RunState, subject: str, headings: Sequence[str], noes: int) -> str:
     head = run_panel.header(state, {})
-    lines = [shortened(subject, MAX_TITLE) for subject in subjects[:MAX_IN_TITLE]] or [state.run]
-    if len(subjects) > MAX_IN_TITLE:
-        lines.append(f"and {counted(len(subjects) - MAX_IN_TITLE, 'more question')}")
-    title = " ".join(f'<span dir="auto">{escape(line)}</span>' for line in lines)
-    html = f"<h1>{title}</h1>"
-    if len(subjects) == 1 and len(subjects[0]) > MAX_TITLE:
-        html += _paragraph(subjects[0], "whole")
+    html = f'<h1 dir="auto">{escape(shortened(subject, MAX_TITLE) or state.run)}</h1>'
+    if len(subject) > MAX_TITLE:
+        html += _paragraph(subject, "whole")
     facts = [head["word"], f"{state.run} v{state.version}", _time(state.at), head["spent"]]
     html += _paragraph(" · ".join(filter(None, facts)), "aside")
     if check := head["goal_check"]:
@@ -122,8 +117,8 @@ def _time(at: float) -> str:
 # -- findings
 
 
-def _answer(finding: NodeFinding, body: str, questions: Sequence[str], subjects: Sequence[str]) -> str:
-    if list(subjects) == [finding["question"].strip()] or len(questions) == 1:  # it is the title already
+def _answer(finding: NodeFinding, body: str, questions: Sequence[str], subject: str) -> str:
+    if (subject and subject == finding["question"].strip()) or len(questions) == 1:  # it is the title already
         return body
     heading = finding["question"] if questions else finding["title"]
     return f'<h3 dir="auto">{escape(heading)}</h3>{body}'

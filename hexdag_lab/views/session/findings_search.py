@@ -1,4 +1,4 @@
-"""`ResultSearch`: searches the whole results of a run's tasks, in a thread of its own, so that the screen goes on."""
+"""`ResultSearch`: searches the whole results, titles and errors of a run's tasks, in a thread of its own."""
 
 from __future__ import annotations
 
@@ -13,7 +13,8 @@ from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.pickling.pickler import only_data
 from hexdag_lab.runtime.publish.item_changes import MAX_BYTES
 from hexdag_lab.runtime.publish.run_view import RunView, hides_result
-from hexdag_lab.views.model.findings import node_title
+from hexdag_lab.views.model.finding import finding_line, finding_of
+from hexdag_lab.views.model.findings import long_title, node_title
 from hexdag_lab.views.model.findings_data import FindingsSearch, SearchHit
 from hexdag_lab.views.model.result_parts import is_agents_pickle, parts_of_preview
 from hexdag_lab.views.model.result_search import Snippet, as_line, fold, search_value
@@ -43,8 +44,8 @@ class ResultSearch:
     def data(self, view: RunView, nodes: Sequence[str], most: int) -> FindingsSearch:
         """Return the first hits in the order of `nodes`, and begin to search the results that are new."""
         state = view.state
-        results = [name for name in nodes if state.nodes[name].state is NodeState.SUCCEEDED]
-        outcomes = {name: self._outcome(state, name) for name in results} if self._wanted else {}
+        results = {name for name in nodes if state.nodes[name].state is NodeState.SUCCEEDED}
+        outcomes = {name: self._outcome(state, name) for name in nodes} if self._wanted else {}
         unread = [name for name, outcome in outcomes.items() if outcome is None]
         if unread and not self._is_searching:
             self._is_searching = True
@@ -52,9 +53,9 @@ class ResultSearch:
         snippets = [(name, outcome.snippet) for name, outcome in outcomes.items() if outcome and outcome.snippet]
         return {
             "text": self.text,
-            "results": len(results),
+            "results": len(results.union(name for name, _ in snippets)),
             "found": len(snippets),
-            "hits": [_hit(state, name, snippet) for name, snippet in snippets[:most]],
+            "hits": [_hit(view, name, snippet) for name, snippet in snippets[:most]],
             "partly": sum(outcome.is_partial for outcome in outcomes.values() if outcome),
             "is_done": not unread,
         }
@@ -91,11 +92,16 @@ class ResultSearch:
 
 def _source(state: RunState, name: str) -> object:
     record = state.nodes[name]
-    return record.fence, record.result, record.preview, state.dag.nodes[name].answer
+    return record.state, record.fence, record.result, record.preview, state.dag.nodes[name].answer
 
 
 def _values(view: RunView, name: str) -> Iterator[Any]:
-    """Yield the words, the result as it is shown, and then all of it."""
+    """Yield the words, the result as it is shown, the title, and then all of the result."""
+    title = long_title(view.state.dag, name)
+    if view.state.nodes[name].state is not NodeState.SUCCEEDED:
+        yield finding_of(view, name)["error"] if view.state.nodes[name].failure else ""
+        yield title
+        return
     if (answer := answer_of_node(view.state, name)) is not None:
         yield answer.words
     for part in parts_of_preview(view.result_preview(name)):
@@ -103,6 +109,7 @@ def _values(view: RunView, name: str) -> Iterator[Any]:
             yield [" · ".join(row) for row in part["table"]["rows"]]
         elif part["kind"] in ("markdown", "text", "number"):
             yield part["text"]
+    yield title
     result = view.state.nodes[name].result
     if result is None or result.size > MAX_BYTES or hides_result(view, name):  # `preview=` may leave things out
         raise PermissionError(f"the whole result of {name} is not for screens")
@@ -113,6 +120,8 @@ def _values(view: RunView, name: str) -> Iterator[Any]:
     yield value
 
 
-def _hit(state: RunState, name: str, snippet: Snippet) -> SearchHit:
-    agent = state.dag.nodes[name].agent or ""
-    return {"node": name, "title": node_title(state.dag, name), "agent": agent, "snippet": snippet}
+def _hit(view: RunView, name: str, snippet: Snippet) -> SearchHit:
+    dag = view.state.dag
+    phase = "done" if view.state.nodes[name].state is NodeState.SUCCEEDED else finding_line(view, name)["state"]
+    agent = dag.nodes[name].agent or ""
+    return {"node": name, "title": node_title(dag, name), "agent": agent, "state": phase, "snippet": snippet}

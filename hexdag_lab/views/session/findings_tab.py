@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from math import ceil
 from typing import Any
 
 from hexdag_lab.core.machine.explain.outdated import outdated
@@ -14,11 +15,13 @@ from hexdag_lab.views.model.finding import finding_of
 from hexdag_lab.views.model.findings_data import FindingsQuery, ListedDecisions, ListedTasks
 from hexdag_lab.views.model.findings_rows import TaskRows, group_row, task_row
 from hexdag_lab.views.model.messages import ShownParts
+from hexdag_lab.views.model.people_decisions import answers_of_people
 
 from .findings_search import ResultSearch
 
 PAGE = 8  #: rows or hits at first, which is about a screenful
 LATER_PAGE = 40
+QUOTED = 8  #: results in the rows of all groups together, and at least one in each
 MAX_NOES = 3  #: that are in sight while the decisions are folded
 MAX_SEARCH = 200  #: characters
 
@@ -32,7 +35,7 @@ class FindingsTab:
         self._search = ResultSearch("", look_again)
         self._rows: TaskRows | None = None
         self._cache: dict[tuple[object, str], tuple[object, Any]] = {}
-        self._votes: tuple[object, list[findings.PersonDecision]] = None, []
+        self._votes: tuple[object, object, list[findings.PersonDecision]] = None, None, []
 
     @property
     def is_open(self) -> bool:
@@ -67,8 +70,14 @@ class FindingsTab:
         listed = [_listed(nodes, unfolded) for nodes in groups]
         names = [*rows.final, *(name for group in listed for name in group["nodes"])]
         lines = {name: self._cached(task_row, view, name) for name in names}
-        lines |= {f"group {nodes[0]}": group_row(view, rows, nodes) for nodes in groups if len(nodes) > 1}
-        self._cache = {key: entry for key, entry in self._cache.items() if key[1] in lines or key[1] in opened}
+        used = {*lines, *opened}
+        stacks = [nodes for nodes in groups if len(nodes) > 1]
+        for nodes in stacks:
+            finished = [name for name in nodes if state.nodes[name].state is NodeState.SUCCEEDED]
+            quoted = {name: self._cached(task_row, view, name) for name in finished[: ceil(QUOTED / len(stacks))]}
+            lines[f"group {nodes[0]}"] = group_row(view, rows, nodes, quoted)
+            used.update(quoted)
+        self._cache = {key: entry for key, entry in self._cache.items() if key[1] in used}
         return {
             "findings": {"final": rows.final, "groups": listed, "more": rows.count - sum(map(len, groups))},
             "findings_rows": lines,
@@ -90,10 +99,11 @@ class FindingsTab:
 
     def _decisions(self, state: RunState, most: int) -> ListedDecisions:
         """The noes come first, and the latest of each kind."""
-        if self._votes[0] is not state.proposals:
-            votes = findings.decisions_of_people(state, self._viewer)
-            self._votes = state.proposals, sorted(votes, key=lambda vote: (vote["is_no"], vote["at"]), reverse=True)
-        votes = self._votes[1]
+        proposals, questions, votes = self._votes
+        if proposals is not state.proposals or questions is not state.questions:
+            votes = [*findings.decisions_of_people(state, self._viewer), *answers_of_people(state)]
+            votes.sort(key=lambda vote: (vote["is_no"], vote["at"]), reverse=True)
+            self._votes = state.proposals, state.questions, votes
         noes = sum(vote["is_no"] for vote in votes)
         return {"total": len(votes), "noes": noes, "listed": votes[: most or min(noes, MAX_NOES)]}
 

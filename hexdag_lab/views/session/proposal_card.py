@@ -26,6 +26,7 @@ class _DecidingPart(RunPart):
     """A part with buttons, which allows only its `actions`."""
 
     actions: tuple[str, ...]
+    saves_tables_of: tuple[str, ...] = ("proposals",)
 
     def __init__(self, user: UserSession, run: Run, send: SendToPage, *, warning: str) -> None:
         super().__init__(user.lab, run, send)

@@ -37,6 +37,7 @@ class QuestionPart(RequestsPart):
     """
 
     actions = (*ProposalPart.actions, "send_note", "retry", "steer")  # type: ignore[assignment]
+    saves_tables_of = ("nodes", "proposals")
 
     def __init__(
         self,

@@ -21,6 +21,7 @@ from .conversations import Conversations
 from .item_pages import checked_query
 from .lab_pages import LabPages
 from .run_screen import RunScreen
+from .table_requests import send_table
 from .updates import Updates, take_changes
 from .user_session import UserSession
 from .workbench import SendToPage
@@ -32,6 +33,7 @@ class RunPart(ABC):
     """A screen that follows a run from the page's hello to its goodbye. `send` gets its messages."""
 
     has_graph = False
+    saves_tables_of: tuple[str, ...] = ()  # "nodes" and "proposals", as far as it shows their findings
     needs_dry_run_note = False  # its own parts do not say so
 
     def __init__(self, lab: Lab, run: Run, send: SendToPage) -> None:
@@ -75,6 +77,10 @@ class RunPart(ABC):
                 self._conversations.receive(message)
             case "do":
                 self._act(message)
+            case "table_file" if ("proposals" if message["address"]["proposal"] else "nodes") in self.saves_tables_of:
+                send_table(message, lambda: self._reopen().view.seen_by(""), self._send)
+            case "table_file" | "report" | "history" | "decided_calls":  # a button waits for the answer
+                self._send({"t": "done", "n": message["n"], "text": ONLY_SHOWS})
             case "bye":
                 self._forget()
                 self.updates.follow(None)
@@ -158,6 +164,7 @@ class CallsPart(RunPart):
 class FindingsPart(RunPart):
     """The tab Findings. The run's tasks may still be to come."""
 
+    saves_tables_of = ("nodes", "proposals")
     needs_dry_run_note = True
 
     def _parts(self, screen: RunScreen) -> ShownParts:

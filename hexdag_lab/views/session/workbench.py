@@ -20,6 +20,7 @@ from hexdag_lab.lab import Lab, Run
 from hexdag_lab.lab.lab import study_ids
 from hexdag_lab.lab.run import reopener
 from hexdag_lab.lab.run_index import GOING_ON, RunRow
+from hexdag_lab.runtime.publish.run_view import RunView
 from hexdag_lab.support.judge_registry import has_judge, load_part
 from hexdag_lab.views.model.findings import has_tasks
 from hexdag_lab.views.model.messages import (
@@ -33,7 +34,6 @@ from hexdag_lab.views.model.messages import (
     ToServer,
 )
 from hexdag_lab.views.model.shown_diff import without_known
-from hexdag_lab.views.model.table_files import table_file
 
 from .conversations import Conversations
 from .item_pages import checked_query
@@ -43,6 +43,7 @@ from .own_changes import step_choices
 from .reports import report_or_error
 from .review_pages import ReviewPages
 from .run_screen import FINDINGS, PANES, RunScreen
+from .table_requests import send_table
 from .updates import PageClosed, Updates, take_changes
 from .user_session import Identity, UserSession, done, outcome_of
 
@@ -168,8 +169,10 @@ class Workbench:
                 self.updates.do(partial(self._respond, message.copy()))
             case "report" if self._scope is None:  # in a thread of its own, because a long run takes seconds
                 threading.Thread(target=self._report, args=(message["n"],), name="hexdag-report", daemon=True).start()
-            case "table_file":  # in a thread of its own, because a large table takes seconds
-                threading.Thread(target=self._table_file, args=(message,), name="hexdag-table", daemon=True).start()
+            case "report":
+                self.updates.do(partial(self._send, done(message["n"], OUT_OF_SCOPE)))
+            case "table_file":
+                send_table(message, partial(self._view_for_table, message), self._send)
             case "bye":
                 self.updates.do(self._rest)
             case "do":  # in a thread of its own, because it may wait for a store or a leader
@@ -322,16 +325,10 @@ class Workbench:
             self._send(done(message.get("n", 0), text))
             self.updates.do(self._refresh)
 
-    def _table_file(self, request: TableFileRequest) -> None:
-        address, answer = request["address"], done(request["n"], "")
-        try:
-            if self._scope is not None and not address["proposal"]:  # such a widget shows only cards
-                raise HexdagError(OUT_OF_SCOPE)
-            answer["answer"] = table_file(self._run_named(address["run"]).view.seen_by(self.user.viewer), address)
-        except HexdagError as error:
-            answer["text"] = str(error)
-        with suppress(PageClosed):
-            self._send(answer)
+    def _view_for_table(self, request: TableFileRequest) -> RunView:
+        if self._scope is not None and not request["address"]["proposal"]:  # such a widget shows only cards
+            raise HexdagError(OUT_OF_SCOPE)
+        return self._run_named(request["address"]["run"]).view.seen_by(self.user.viewer)
 
     def _report(self, number: int) -> None:
         answer = report_or_error(None if self._run is None else self._run.run, self.user.viewer)

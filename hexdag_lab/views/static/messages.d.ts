@@ -1005,6 +1005,7 @@ export interface FindingsRow {
   mark?: string;
   began?: number;
   awaits_decision?: boolean;
+  found?: [string, string][];
 }
 /**
  * A whole finding.
@@ -1132,6 +1133,7 @@ export interface SearchHit {
   node: string;
   title: string;
   agent: string;
+  state: "waiting" | "working" | "proposed" | "done" | "failed" | "skipped";
   /**
    * @minItems 3
    * @maxItems 3

@@ -1,4 +1,4 @@
-"""The report of a run of questions is titled by them, and has each answer with its code and its reviewer."""
+"""The report of a run of questions has each question above its answer, with the code and its reviewer."""
 
 from contextlib import suppress
 
@@ -23,7 +23,7 @@ def test_each_question_has_its_answer_and_words_for_earlier_data_are_marked(lab,
     run = lab.start(hx.Dag.of(sales, first, hx.task("analyst", "And doubled?", name="a_double").after("answer")))
     run.wait(120)
     page = run.report(tmp_path / "report.html").read_text("utf-8")
-    assert "<title>How many units? · And doubled?</title>" in page
+    assert f'<h1 dir="auto">{run.id}</h1>' in page
     parts = "How many units?", "We sold many.", "def answer(sales)", "And doubled?", "twice as many", "180"
     assert_in_order(text_of(page), *parts, "approved by reviewer", "def a_double(answer)")
     assert "Written for earlier data" not in text_of(page)

@@ -2,7 +2,7 @@
 
 import { Inbox } from "lucide-preact";
 import type { ComponentChildren } from "preact";
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import { Conversation } from "../conversation/conversation.tsx";
 import { Finding, StateSign } from "../finding/finding.tsx";
 import { Sign } from "../graph/states.tsx";
@@ -117,20 +117,40 @@ function hitsOf(props: Props): ComponentChildren {
       {isDone ? "" : " so far …"}
       {isDone && search.partly > 0 && `. ${counted(search.partly, "result")} could be searched only as far as shown.`}
     </p>,
-    ...search.hits.map(({ node, title, agent, snippet: [before, match, after] }) => (
+    ...search.hits.map(({ node, title, agent, state, snippet: [before, match, after] }) => (
       <Row
         key={node}
         look="is-hit"
         line={{ title, agent }}
-        sign={<StateSign state="done" />}
+        sign={<StateSign state={state} />}
         {...foldOf(node, reader)}
         text={[before, <mark>{match}</mark>, after]}
       >
-        <Whole node={node} {...props} />
+        <Hit node={node} match={match} {...props} />
       </Row>
     )),
     left > 0 && <More key=" more" label={`Show more (${counted(left, "result")} left)`} reader={reader} />,
   ];
+}
+
+/** The result of a hit. Its table is scrolled to the first cell with the match, whose row is marked. */
+function Hit({ match, ...props }: Props & { node: string; match: string }) {
+  const box = useRef<HTMLDivElement>(null);
+  useEffect(() => {
+    const plain = (text: string) => text.replaceAll(",", ""); // a table groups its digits
+    const cells = [...(box.current?.querySelectorAll(".part-table tbody tr > *") ?? [])];
+    const row = cells.find((cell) => plain(cell.textContent).includes(plain(match)))?.parentElement;
+    const table = row?.closest(".part-table");
+    if (!row || !table) return;
+    table.scrollTop += row.getBoundingClientRect().top - table.getBoundingClientRect().top - 3 * row.offsetHeight;
+    row.classList.add("has-match");
+    return () => row.classList.remove("has-match");
+  }, [match, !props.parts.open_findings?.[props.node]]);
+  return (
+    <div ref={box}>
+      <Whole {...props} />
+    </div>
+  );
 }
 
 const More = ({ label, reader }: { label: string; reader: Reader }) => (
@@ -257,6 +277,11 @@ function Group({ group, parts, reader: { query, change }, isPast }: Props & { gr
   };
   const isOpen = nodes.length > 0;
   const isCut = isOpen && nodes.length < size;
+  const found = line.found?.map(([name, text]) => (
+    <p class="findings-found">
+      <bdi class="dim">{name}:</bdi> <bdi>{text}</bdi>
+    </p>
+  ));
   const more = [
     `${nodes.length} of ${size.toLocaleString("en")} · `,
     <Link act={() => list(nodes.length + 10 * PAGE)}>
@@ -270,7 +295,7 @@ function Group({ group, parts, reader: { query, change }, isPast }: Props & { gr
       sign={signOf(line)}
       isOpen={isOpen}
       toggle={isOpen ? fold : () => list(PAGE)}
-      text={isCut ? more : <Line line={line} isPast={isPast} />}
+      text={isCut ? more : [<Line line={line} isPast={isPast} />, !isOpen && found]}
     />
   );
 }
@@ -281,7 +306,7 @@ function Decisions({ parts, reader: { query, change } }: Props) {
   const { total, noes, listed } = decisions;
   const isOpen = query.decisions > 0;
   const left = total - listed.length;
-  const rest = noes ? `The other ${left === 1 ? "one was" : `${left} were`} approved.` : "Nobody has said no.";
+  const rest = noes ? `In the other ${left === 1 ? "one" : left}, nobody has said no.` : "Nobody has said no.";
   const showMore = () => change({ decisions: listed.length + 3 * PAGE });
   return (
     <Row

@@ -31,6 +31,19 @@ const data = JSON.parse(document.getElementById("data")?.textContent ?? "");
 /** @param {Shared} shared */
 const withSource = (shared) => ({ ...shared, source: data.sources[shared.source] });
 
+/**
+ * A part of the history. Below the findings of tasks it is folded, because it would dwarf them.
+ * @param {{ title: string, children: import("preact").ComponentChildren }} props
+ */
+const Part = ({ title, children }) =>
+  data.read_above.length > 0
+    ? html`<details>
+        <summary><h2>${title}</h2></summary>
+        ${children}
+      </details>`
+    : html`<h2>${title}</h2>
+        ${children}`;
+
 /** @param {{ frames: Frame[], isLast: boolean, node: string | null, select: Select }} props */
 function Graph({ frames, isLast, node, select }) {
   const [query, setQuery] = useState(/** @type {string | undefined} */ (undefined));
@@ -132,13 +145,15 @@ function Run({ history }) {
         </div>
       </section>
       <section>
-        <h2>Proposals</h2>
-        <div id="cards">
-          ${cards.length === 0 && html`<${Empty}>No proposals yet.<//>`}
-          ${cards.map((card) => html`<${Card} key=${card.id} card=${card} />`)}
-        </div>
-        <h2>${node === null ? "Events" : `Events of ${node}`}</h2>
-        <pre id="events" class="value" tabindex="0">${told.reverse().join("\n")}</pre>
+        <${Part} title="Proposals">
+          <div id="cards">
+            ${cards.length === 0 && html`<${Empty}>No proposals yet.<//>`}
+            ${cards.map((card) => html`<${Card} key=${card.id} card=${card} />`)}
+          </div>
+        <//>
+        <${Part} title=${node === null ? "Events" : `Events of ${node}`}>
+          <pre id="events" class="value" tabindex="0">${told.reverse().join("\n")}</pre>
+        <//>
       </section>
     </div>`;
 }
@@ -162,13 +177,15 @@ function Report({ history }) {
     <pre class="value" tabindex="0">${data.code}</pre>
   </details>`;
   return html`<${Run} history=${history} />
-    <h2>Versions</h2>
-    <${Sheet} label="Versions" ...${data.versions} />
-    ${data.steps.map((step) => html`<${Step} step=${step} />`)} ${data.code && code}
-    <h2>Agents</h2>
-    <${Sheet} label="Agents" ...${data.agents} />
-    ${data.work.rows.length > 0 && html`<h2>Workers</h2>`}
-    <${Sheet} label="Workers" ...${data.work} />`;
+    <${Part} title="Versions">
+      <${Sheet} label="Versions" ...${data.versions} />
+      ${data.steps.map((step) => html`<${Step} step=${step} />`)} ${data.code && code}
+    <//>
+    <${Part} title="Agents">
+      <${Sheet} label="Agents" ...${data.agents} />
+      ${data.work.rows.length > 0 && html`<h2>Workers</h2>`}
+      <${Sheet} label="Workers" ...${data.work} />
+    <//>`;
 }
 
 async function main() {
