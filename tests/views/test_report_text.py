@@ -112,7 +112,8 @@ def test_a_new_run_is_said_plainly_and_what_follows_a_notebooks_cells_is_no_deci
     run.wait(30)
     run.rerun("load")
     run.wait(30)
-    run.proposed(None, hx.Changeset.on(run.dag).with_results({"load": None}), "as in clinic.ipynb", notebook="clinic.ipynb")
+    change = hx.Changeset.on(run.dag).with_results({"load": None})
+    run.proposed(None, change, "as in clinic.ipynb", notebook="clinic.ipynb")
     run.wait(30)
     text = text_of(page_of(run))
     assert "dana asked for a new run of load" in text

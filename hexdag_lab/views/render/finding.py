@@ -118,7 +118,7 @@ def finding_text(finding: NodeFinding) -> str:
     blocks = [f"{stale['headline']} {stale['change']}".strip()] if stale else []
     blocks[:0] = [f"Note: {note['text']}" for note in finding["notes"]]
     blocks += [finding["words"], _status(finding), result_text(finding["result"]), *finding["remarks"]]
-    byline = re.sub(r" · v\d+$", "", "".join(finding["byline"]))
+    byline = re.sub(r" · v\d+\b", "", "".join(finding["byline"]))
     return "\n\n".join(filter(None, [*blocks, byline, finding["code"].rstrip()]))
 
 

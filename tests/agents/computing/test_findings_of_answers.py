@@ -21,6 +21,7 @@ from .kit import APPROVE, COMPUTES, add_analyst, add_reviewer, python, sales_of
 from .voters import voter, waiting_for
 
 pytestmark = [*COMPUTES, pytest.mark.slow]
+PRESENT = " · on the present data"
 SUMS = "def answer(sales):\n    return sales.groupby('region')['units'].sum()\n"
 WORDS = "**South** leads."
 NO = {"reason": "Take the sum.", "decision": "reject"}
@@ -50,7 +51,7 @@ def test_an_approved_answer_names_its_reviewers_and_what_was_sent_back(lab, serv
 
     assert (found["state"], found["text"], found["words"], found["code"]) == ("done", "South leads.", WORDS, SUMS)
     assert found["result"][0]["table"]["rows"] == [["north", "321"], ["south", "4,001"]]
-    assert "".join(found["byline"]) == "By analyst · approved by reviewer · v2"
+    assert "".join(found["byline"]) == "By analyst · approved by reviewer · v2 · on the present data"
     assert (found["tries"], found["sent_back"], found["is_checked"]) == (2, 1, True)
     assert [(review["verdict"], review["reason"]) for review in found["reviews"]] == [
         ("sent answer 1 back", NO["reason"]),
@@ -195,7 +196,7 @@ def test_a_fork_and_its_fork_say_who_has_approved_an_answer_or_that_nobody_has(l
 
     found = finding(fork.fork())
 
-    assert "".join(found["byline"]) == f"By analyst{' · approved by reviewer' * is_reviewed} in {run.id}"
+    assert "".join(found["byline"]) == f"By analyst{' · approved by reviewer' * is_reviewed} in {run.id}{PRESENT}"
     assert (found["is_checked"], found["mark"]) == (is_reviewed, "" if is_reviewed else "not reviewed")
 
 
