@@ -80,7 +80,7 @@ if TYPE_CHECKING:
     from .serialization.picture import Picture
     from .worker import Note, Rejected, RunContext, context, question, speaker, tool
 
-__version__ = "0.10.0"
+__version__ = "0.11.0"
 
 __all__ = [
     "Agent",
