@@ -240,7 +240,7 @@ def _error(state: RunState, node: str) -> str:
     rec = state.nodes[node]
     if rec.failure is None or rec.state is not NodeState.FAILED:
         return ""
-    if answer_reviews.hidden_nodes(state, node):  # its message may quote a value
+    if findings.is_hidden(state.dag, node):  # its message may quote a value
         return f"{rec.failure.kind}. Because of preview=False, only run.why({node!r}) has its message."
     text = str(rec.failure)
     if standing_answer(state, node) is not None and text.endswith(steer_call(state.run, node, REPAIR)):

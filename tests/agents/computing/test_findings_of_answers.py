@@ -319,3 +319,20 @@ def test_the_step_that_runs_the_present_code_has_a_plain_name(lab, serve):
     until(lambda: finding_line(run.view, "answer")["text"] == "is reading the output of its earlier code")
     may_answer.set()
     run.wait(120)
+
+
+def test_a_lab_without_previews_shows_no_message_of_an_answer_that_fails_on_new_data(serve):
+    code = "def answer(sales):\n    return {4000: 'usual'}[int(sales['units'].max())]\n"
+    with hx.Lab(pool="inline", store="memory://", previews=False) as lab:
+        add_analyst(lab, serve, python(code), WORDS)
+        run = start(lab)
+        run.wait(120)
+        run.set_params("sales", {"south": 864209})
+        with pytest.raises(hx.RunFailed):
+            run.wait(120)
+
+        found = finding_of(run.view, "answer")
+
+        assert "864209" not in json.dumps(found)
+        assert found["repair"]
+        assert "864209" in run.why("answer")
