@@ -128,7 +128,8 @@ def finding_of(view: RunView, node: str) -> NodeFinding:
     if approved is not None:
         _add_reviews(finding, view, approved)
         finding["remarks"] += _failed_votes(state, approved, is_hidden=finding["is_hidden"])
-        finding["revision"] = _revision(view, approved, is_hidden=finding["is_hidden"])
+        if not finding["is_hidden"]:  # code is often sent back because it has values written into it
+            finding["revision"] = _revision(view, approved)
         finding["proposal"] = approved.id
         finding["version"] = next(version.number for version in state.versions if version.proposal == approved.id)
     if answer is not None and answer.stale:
@@ -391,13 +392,13 @@ def _failed_votes(state: RunState, proposal: Proposal, *, is_hidden: bool) -> li
     return remarks
 
 
-def _revision(view: RunView, approved: Proposal, *, is_hidden: bool) -> AnswerRevision | None:
+def _revision(view: RunView, approved: Proposal) -> AnswerRevision | None:
     if (earlier := answer_reviews.earlier_answer(view.state, approved)) is None:
         return None
     facts = answer_facts(view.state, approved, "")
     code = facts["code"] if any(line.startswith(("+", "-")) for line in facts["code"]) else []
     revision = AnswerRevision(since=facts["since"], summary="", result=[], code=code)
-    if not is_hidden and (result := _tried_result(view, approved)) and (before := _tried_result(view, earlier)):
+    if (result := _tried_result(view, approved)) and (before := _tried_result(view, earlier)):
         parts, summary = compare_results(result, before)
         revision["summary"] = summary
         revision["result"] = [part for part in parts if part.get("change")]

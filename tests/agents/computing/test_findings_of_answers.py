@@ -336,3 +336,16 @@ def test_a_lab_without_previews_shows_no_message_of_an_answer_that_fails_on_new_
         assert "864209" not in json.dumps(found)
         assert found["repair"]
         assert "864209" in run.why("answer")
+
+
+def test_a_hidden_finding_leaves_out_the_code_that_was_sent_back(lab, serve):
+    add_analyst(lab, serve, python("def answer(sales):\n    return 864209\n"), WORDS, python(SUMS), WORDS)
+    add_reviewer(lab, serve)
+    run = start(lab, preview=False)
+    waiting_for(run, "dana").vote("dana", "request_changes", "Compute it")
+    waiting_for(run, "dana", 2).vote("dana", "approve")
+
+    found = finding(run)
+
+    assert (found["sent_back"], found["code"]) == (1, SUMS)
+    assert "864209" not in json.dumps(found)
