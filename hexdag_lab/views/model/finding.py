@@ -135,7 +135,7 @@ def finding_of(view: RunView, node: str) -> NodeFinding:
     if answer is not None and answer.stale:
         finding["stale_words"] = _stale_words(view, finding, answer.stale, approved)
     finding["byline"] = _byline(view, finding, answer.stale if answer else "")
-    is_computed = answer is not None and bool(answer.code) and not rec.set_by
+    is_computed = spec.answer is not None and not spec.answer.reads_no_input and not rec.set_by
     if is_computed and not cause and not finding["stale_words"]:
         finding["byline"][-1] += " · on the present data"
     return finding

@@ -349,3 +349,9 @@ def test_a_hidden_finding_leaves_out_the_code_that_was_sent_back(lab, serve):
 
     assert (found["sent_back"], found["code"]) == (1, SUMS)
     assert "864209" not in json.dumps(found)
+
+
+def test_code_that_reads_no_input_is_not_said_to_be_on_the_present_data(lab, serve):
+    add_analyst(lab, serve, python("def answer(sales):\n    return 4001\n"), WORDS)
+
+    assert "".join(finding(start(lab))["byline"]) == "By analyst · v2"
