@@ -1652,6 +1652,7 @@ class Run:
         Raises:
             OSError: If the file cannot be written.
         """
+        file_check.check_files(self._connection, self.id)  # the report says whether an answer is on the present data
         file = Path(path)
         file.write_text(screens.show(self, "report"), "utf-8")
         return file

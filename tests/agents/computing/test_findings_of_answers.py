@@ -355,3 +355,18 @@ def test_code_that_reads_no_input_is_not_said_to_be_on_the_present_data(lab, ser
     add_analyst(lab, serve, python("def answer(sales):\n    return 4001\n"), WORDS)
 
     assert "".join(finding(start(lab))["byline"]) == "By analyst · v2"
+
+
+def test_a_report_does_not_call_an_answer_present_after_its_file_has_changed(lab, serve, tmp_path):
+    data = tmp_path / "sales.csv"
+    data.write_text("1")
+    add_analyst(lab, serve, python(SUMS), WORDS)
+    run = start(lab, files=[str(data)])
+    run.wait(120)
+    assert PRESENT in run.report(tmp_path / "before.html").read_text("utf-8")
+    data.write_text("22")
+
+    report = run.report(tmp_path / "after.html").read_text("utf-8")
+
+    assert PRESENT not in report
+    assert "Stale: sales is stale" in report
