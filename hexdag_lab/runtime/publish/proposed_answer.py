@@ -24,8 +24,12 @@ from hexdag_lab.serialization.preview import NONE, Preview
 ReadResultOf = Callable[[str, int, ValueRef], Any]
 
 
-def _without_keys(answer: AnswerAbove) -> AnswerAbove:
-    return answer._replace(source=masked_code(answer.source), words=masked_words(answer.words))
+def _answers_for_voters(state: RunState, node: str) -> tuple[AnswerAbove, ...]:
+    """Return the answers above a node, without keys. One whose result a person has set has not made the input."""
+    answers = (answer for answer in answers_above(state, node) if not state.nodes[answer.node].set_by)
+    return tuple(
+        answer._replace(source=masked_code(answer.source), words=masked_words(answer.words)) for answer in answers
+    )
 
 
 class ProposedAnswer:
@@ -68,7 +72,7 @@ class ProposedAnswer:
         if self.node in then.dag:  # else it was removed while the answer was on its way
             self.hidden = answer_reviews.hidden_nodes(then, self.node)
             self.notes = tuple(map(masked_words, then.nodes[self.node].notes.texts))
-            self.above = () if self.hidden else tuple(map(_without_keys, answers_above(then, self.node)))
+            self.above = () if self.hidden else _answers_for_voters(then, self.node)
         self.inputs = "" if self.hidden else answer.inputs_text
         self.words = masked_words(answer.words)
         self.source = answer.source

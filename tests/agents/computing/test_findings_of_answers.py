@@ -370,3 +370,16 @@ def test_a_report_does_not_call_an_answer_present_after_its_file_has_changed(lab
 
     assert PRESENT not in report
     assert "Stale: sales is stale" in report
+
+
+def test_a_reviewer_is_not_told_that_a_set_result_comes_from_the_code_above(lab, serve):
+    add_analyst(lab, serve, python(SUMS), WORDS, python("def top(answer):\n    return int(max(answer))\n"), "Many.")
+    reviewer = add_reviewer(lab, serve)
+    run = start(lab)
+    run.wait(120)
+    run.set_result("answer", [5, 6])
+    run.propose(run.dag.add_node(hx.task("analyst", "By how much?", name="top").after("answer")))
+
+    until(lambda: "By how much?" in reviewer.asked[-1].prompt and "Many." in reviewer.asked[-1].prompt, seconds=120)
+
+    assert SUMS.strip() not in reviewer.asked[-1].prompt
