@@ -42,6 +42,8 @@ def overwritten(project: Project, place: Position, text: str) -> Project:
             first = (old.decorator_list[kept - 1].end_lineno or 0) + 1 if kept else first
             start = written[0].lineno - 1 if written else new.lineno - 1
     comments, top = lines[: first_line(new) - 1], first_line(old) - 1
+    if heading_length(cell.lines[: first - 1]):  # an earlier pull has put it below the `@node` that it kept
+        top = first - 1
     old_heading, new_heading = heading_length(cell.lines[:top]), heading_length(comments)
     if old_heading and new_heading:  # an answer has one question and one author
         lead = [*comments[-new_heading:], *cell.lines[top : first - 1]]

@@ -150,7 +150,7 @@ class FunctionMerge:
 
     @staticmethod
     def _own_remarks(place: Position, history: NodeHistory) -> list[str]:
-        known = "\n".join(remark for function in history.functions() for remark in remarks_in(function.text))
+        known = "\n".join(function.text for function in history.functions())  # with the headings of answers
         return [remark for remark in remarks_in(place.text) if remark not in known and remark.startswith("#")]
 
     def _write(self, history: NodeHistory, state: NodeRevision, theirs: Piece) -> None:

@@ -134,6 +134,23 @@ def test_a_pull_replaces_the_answer_that_an_earlier_pull_has_written(lab, serve,
     assert results_without_agents(path) == {"twice": 20}
 
 
+def test_a_later_pull_renews_the_notes_below_a_decorator(lab, serve, tmp_path, recwarn):
+    add_analyst(lab, serve, python(TOTAL), "Five.", python(TOTAL.replace("sum", "max")), "Three.")
+    path = tmp_path / "pipeline.py"
+    node = '@hx.node(agent="analyst")\ndef answer(sales):\n    """How many units?"""\n'
+    run = start_file(lab, path, f"import hexdag_lab as hx\n\n{node}\ndag = hx.Dag.of(answer)\n")
+    run.wait(120)
+    first_text = leave(run, "pull", path)
+    run.steer("answer", "Take the largest")
+    run.wait(120)
+
+    assert "# > Note: Take the largest\n# Written by the agent analyst.\ndef answer(" in leave(run, "pull", path)
+    run.revert(2)
+    run.wait(120)
+    assert leave(run, "pull", path) == first_text
+    assert not [warning for warning in recwarn if "your comment" in str(warning.message)]
+
+
 @pytest.mark.parametrize("how", ["code", "pull"])
 def test_any_question_stays_a_comment_without_its_key(lab, serve, tmp_path, how):
     add_analyst(lab, serve, python(TOTAL), "Five.")
