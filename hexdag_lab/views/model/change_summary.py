@@ -32,7 +32,8 @@ def summary(state: RunState, proposal: Proposal) -> str:
     if proposal.changeset.noted and not proposal.changeset.nodes:
         return " · ".join(filter(None, ["a note", _repeated_work(state, proposal)]))
     signs: list[str] = [step.sign for step in diff.steps]
-    added_specs = [proposal.changeset.new_specs[name] for name in proposal.changeset.added]
+    new_specs = proposal.changeset.new_specs
+    added_specs = [new_specs[name] for name in proposal.changeset.added]
     added_noun = "task" if added_specs and all(map(is_task, added_specs)) else "node"
     parts = [counted(signs.count("+"), added_noun)] if "+" in signs else []
     for sign, verb in (("~", "changed"), ("-", "removed")):
