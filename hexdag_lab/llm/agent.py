@@ -39,7 +39,8 @@ from hexdag_lab.core.votes.agent import Role
 from hexdag_lab.lab import Run
 
 from .asking import GRACE
-from .computing.computes import DOES, PYTHON, Computes
+from .computing.computes import Computes
+from .computing.prompts import DOES, PYTHON
 from .proposing.drafting import DraftOccasion, draft_change
 from .proposing.occasions import WORD, Proposes, Replies
 from .proposing.prompts import (

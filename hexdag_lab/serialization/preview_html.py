@@ -5,10 +5,13 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from html import escape
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from hexdag_lab.core.base.safe_text import safe
 from hexdag_lab.core.base.wording import and_more
+
+if TYPE_CHECKING:
+    from markdown_it.rules_inline import StateInline
 
 _PRODUCT = re.compile(r"(?<=[\w)])\*{1,2}(?=[\w(])", re.ASCII)
 
@@ -47,7 +50,7 @@ def _link_to_image(_renderer: Any, tokens: Any, index: int, *_: Any) -> str:
     return f'<a href="{escape(image.attrs["src"])}">[{escape(label)}]</a>'
 
 
-def _keep_product(state: Any, is_silent: bool) -> bool:
+def _keep_product(state: StateInline, is_silent: bool) -> bool:
     """As emphasis, 2*3*4 would read 234. static/text/markdown.tsx has the same rule."""
     stars = _PRODUCT.match(state.src, state.pos)
     if stars is None:

@@ -34,6 +34,7 @@ from hexdag_lab.llm.working.answer_calls import AnswerCalls
 from hexdag_lab.llm.working.briefing_text import briefing_text
 from hexdag_lab.llm.working.call_allowance import CallsLeft
 from hexdag_lab.llm.working.note_reader import NoteReader
+from hexdag_lab.llm.working.runs import Works
 from hexdag_lab.llm.working.tool_loop import ANSWER_AGAIN
 from hexdag_lab.serialization.data_values import is_table
 from hexdag_lab.worker.code_inputs import variable_names
@@ -44,7 +45,7 @@ from hexdag_lab.worker.services import current_services
 from hexdag_lab.worker.surroundings.notices import warn_user
 
 from . import prompts
-from .computes import DOES, PYTHON, Computes
+from .prompts import DOES, PYTHON
 from .tries import TriedFunction, Tries
 
 MAX_ACTION = 400  #: characters of the line about one action
@@ -57,7 +58,7 @@ class Analysis:
 
     lab_tools = frozenset({PYTHON})
 
-    def __init__(self, agent: Computes, given: dict[str, Any]) -> None:
+    def __init__(self, agent: Works, given: dict[str, Any]) -> None:
         """This reads all inputs, and may take a while."""
         ctx = context()
         assert ctx.task.computation is not None

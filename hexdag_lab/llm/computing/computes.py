@@ -9,10 +9,6 @@ from typing import Any, ClassVar
 from hexdag_lab.core.runs.sandbox import Sandbox
 from hexdag_lab.llm.working.runs import Works
 
-#: what a planner is told of such an agent, unless it has `does=`
-DOES = "Answers questions about data"
-PYTHON = "python"  #: the name of its tool
-
 
 @dataclass(frozen=True)
 class Computes(Works):

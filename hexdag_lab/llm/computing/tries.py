@@ -41,7 +41,7 @@ from hexdag_lab.worker.steps.invocation import keyed_by_inputs
 from hexdag_lab.worker.steps.tool import tool
 
 from . import prompts
-from .computes import PYTHON
+from .prompts import PYTHON
 
 MAX_PLOTS = 3  #: of one try
 MAX_PRINTED = 4000  #: characters of what a try has printed, and of its error
