@@ -344,6 +344,7 @@ IN_A_TERMINAL = {
     "calls": ["r"],
     "steps": ["r fit"],
     "conversation": ["r fit"],
+    "result": ["r fit"],
     "replay": ["r"],
     "story": ["r fit"],
     "trust": ["bot"],
