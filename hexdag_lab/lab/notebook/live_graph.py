@@ -18,6 +18,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from hexdag_lab.core.base import screens
 from hexdag_lab.core.base.errors import HexdagError, Refused
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.wording import listed
 from hexdag_lab.core.dag import asked as asked_tasks
 from hexdag_lab.core.dag.changeset import Changeset
@@ -34,6 +36,7 @@ from hexdag_lab.core.machine.proposals.other_results import rerun_stale
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import AS_IN, Proposal, ProposalState
 from hexdag_lab.core.runs.inputs import readers
+from hexdag_lab.core.votes.ballot import OBJECTIONS
 from hexdag_lab.lab import file_check, source_change
 from hexdag_lab.lab import proposal as proposal_api
 from hexdag_lab.lab.connection.connection import Connection
@@ -150,7 +153,11 @@ def edit_status(state: RunState, proposal: Proposal) -> str:
         return f"{proposal.id} is applied"
     if proposal.state is ProposalState.SUPERSEDED:
         return f"{proposal.id} is superseded: {proposal.why}"
-    return f"{proposal.id} is {proposal.state}, so the graph is unchanged: {proposal.why}{_advice(state, proposal)}"
+    status = f"{proposal.id} is {proposal.state}, so the graph is unchanged: {proposal.why}{_advice(state, proposal)}"
+    for ballot in proposal.ballots:
+        if ballot.choice in OBJECTIONS and ballot.reason:
+            status += safe_line(f"; {ballot.voter} says “{masked_words(ballot.reason)}”")
+    return status
 
 
 class LiveGraph(FollowingRun):

@@ -52,9 +52,10 @@ def test_a_change_that_waits_for_votes_is_one_proposal_and_one_that_was_rejected
     notebook.cell(LOAD)
     for _ in range(3):
         assert notebook.get("[str(p.state) for p in run.proposals.values()]") == ["OPEN"]
-    notebook.cell("p, = run.proposals.values(); p.vote('marie', 'reject')")
+    notebook.cell("p, = run.proposals.values(); p.vote('marie', 'reject', 'sort it first')")
     said = notebook.cell("run.wait(20)")
     assert "r/p1 is REJECTED, so the graph is unchanged" in said
+    assert "marie says “sort it first”" in said
     assert notebook.get("len(run.proposals)") == 1
     notebook.cell("p.propose_again().vote('marie', 'approve')")
     assert notebook.get("run.wait(20)") == {"load": [3, 1, 2]}
