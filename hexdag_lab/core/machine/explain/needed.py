@@ -177,9 +177,13 @@ def describe_weightless_owner(state: RunState, proposal: Proposal) -> str:
     if proposal.is_answer:  # the owner decides on it whenever the majority cannot
         return ""
     assert electorate is not None
-    # The ballots of others are left out, because they may be sealed.
+    policy = state.policy_for(proposal)
+    # If the others have said yes already, the owner needs no weight. Sealed ballots must not show in this way.
+    is_public = proposal.state is ProposalState.OPEN and not policy.seals()
+    ballots = {ballot.voter: ballot for ballot in proposal.ballots} if is_public else {}
     own_yes = {state.owner: Ballot(Choice.APPROVE, voter=state.owner, at=state.at)}
-    if opinion_of(state.policy_for(proposal), own_yes, electorate, electorate.opened_at).verdict is Verdict.YES:
+    outcomes = (opinion_of(policy, votes, electorate, electorate.opened_at) for votes in (own_yes, ballots | own_yes))
+    if any(outcome.verdict is Verdict.YES for outcome in outcomes):
         return ""
     owner = safe_line(state.owner)
     text = f"{owner} owns the lab, but has no weight in this majority"
