@@ -140,8 +140,11 @@ def rankings(dag: Dag, found: NodeMetrics, records: Mapping[str, NodeRecord] = F
     ranked = {} if objective is None else dict.fromkeys(objective.nodes, objective)
     functions = defaultdict[Hashable, list[NodeSpec]](list)
     for name in found:
-        if name in dag and name not in ranked:
-            functions[function_of(spec := dag.nodes[name])].append(spec)
+        if name not in dag or name in ranked:
+            continue
+        spec = dag.nodes[name]
+        if spec.answer is None or spec.metric:  # the numbers of two answers do not measure the same thing
+            functions[function_of(spec)].append(spec)
     for specs in functions.values():
         if (ranking := _ranking(specs, found, objective)) is not None:
             ranked |= dict.fromkeys(ranking.nodes, directed(ranking, dag, records))

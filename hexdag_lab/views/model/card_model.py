@@ -37,6 +37,7 @@ from hexdag_lab.core.machine.explain.standing import standing as standing
 from hexdag_lab.core.machine.explain.title import change_in_words
 from hexdag_lab.core.machine.explain.vote_words import weighted_vote
 from hexdag_lab.core.machine.model_calls.expected import calls_text, expected_calls, money_left
+from hexdag_lab.core.machine.proposals.answer_reviews import answer_in
 from hexdag_lab.core.machine.queues.watches import worse_now
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import ENVELOPE, MEANING, Effect, Estimate, Proposal, ProposalState, covered
@@ -304,6 +305,11 @@ def _differs(found: tuple[float, float], more: str, less: str, text: Callable[[f
     return f"{text(abs(likely))} {words[0]}, at worst {text(abs(worst))}{again}"
 
 
+def shown_reason(ballot: Ballot, proposal: Proposal) -> str:
+    """Return a ballot's reason, unless it may quote an answer that was given in a lab without previews."""
+    return "" if proposal.is_answer and answer_in(proposal).is_private else ballot.reason
+
+
 def ballot_data(ballot: Ballot, proposal: Proposal, policy: Policy) -> BallotData:
     """A ballot with its voter's trust."""
     assert proposal.electorate is not None
@@ -315,7 +321,7 @@ def ballot_data(ballot: Ballot, proposal: Proposal, policy: Policy) -> BallotDat
         weight = voting_weight(seat, electorate, ORCHESTRATORS)
     limits = [] if ballot.most_lost is None else [f"at most {duration(ballot.most_lost)} of work lost"]
     limits += [] if ballot.most_cost is None else [f"at most {ballot.most_cost:g} spent"]
-    reason = ballot.reason
+    reason = shown_reason(ballot, proposal)
     if ballot.choice is Choice.ABSENT:  # the card already says "did not answer"
         reason = reason.removeprefix("NoAnswer: ")
     data: BallotData = {
@@ -349,6 +355,7 @@ def advice_data(proposal: Proposal) -> list[BallotData]:
 def vote_text(ballot: Ballot, proposal: Proposal, policy: Policy) -> str:
     """A ballot with its weight, or "(advice)" if it is an agent's and does not count."""
     shown = ballot_data(ballot, proposal, policy)
+    reason = shown_reason(ballot, proposal)
     choice = shown["choice"].replace("_", " ")
     if shown["trust"] is not None:
         said = f"{choice} ({shown['trust']:.2f})"
@@ -359,7 +366,7 @@ def vote_text(ballot: Ballot, proposal: Proposal, policy: Policy) -> str:
     return (
         f"{shown['voter']} {said}"
         + (f", {shown['limits']}" if shown["limits"] else "")
-        + (f' "{wording.clean(ballot.reason, LONGEST_VOTE)}"' if ballot.reason else "")
+        + (f' "{wording.clean(reason, LONGEST_VOTE)}"' if reason else "")
     )
 
 

@@ -76,7 +76,8 @@ class Thread:
         yield _post(state, proposal.id, proposal.at, proposal.by, did, proposal.reason)
         for ballot in proposal.seen_by(self._viewer, state.policy_for(proposal)):
             did, tone = _REVIEWS.get(ballot.choice, ("voted", ""))
-            post = _post(state, f"{proposal.id} {ballot.voter}", ballot.at, ballot.voter, did, ballot.reason, tone)
+            reason = card_model.shown_reason(ballot, proposal)
+            post = _post(state, f"{proposal.id} {ballot.voter}", ballot.at, ballot.voter, did, reason, tone)
             yield {**post, "is_review": True}
 
     def _revision(self, state: RunState, proposal: Proposal) -> RevisionData | None:

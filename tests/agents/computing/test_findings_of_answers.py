@@ -7,8 +7,10 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.machine.explain.answers import NOT_COMPUTED, NOT_REVIEWED
+from hexdag_lab.core.runs.metrics import rankings
 from hexdag_lab.lab.notebook.taken_answers import take_answer
 from hexdag_lab.testing.endpoint import Misbehaviour, in_turn
+from hexdag_lab.views.model.decision import decision
 from hexdag_lab.views.model.finding import finding_line, finding_of, proposed_finding
 from hexdag_lab.views.model.question_cell import question_cell
 from hexdag_lab.views.model.table_files import table_file
@@ -210,7 +212,19 @@ def test_a_lab_without_previews_shows_no_words_reasons_or_rows_of_an_answer(serv
 
         assert "864209" not in json.dumps([found, proposed_finding(run.view, found["proposal"])])
         assert "864209" not in everything_in(report_of(run, lab.owner))
+        assert "864209" not in json.dumps(decision(run.state, run.state.proposals[found["proposal"]], run.state.at))
         assert (found["is_checked"], run.explanation("answer")) == (True, "South has 864209.")
+
+
+def test_the_numbers_of_two_answers_are_not_ranked_against_each_other(lab, serve):
+    codes = [python(f"def {name}(sales):\n    return {{'rows': len(sales)}}\n") for name in ("first", "second")]
+    add_analyst(lab, serve, codes[0], WORDS, codes[1], WORDS)
+    first = hx.task("analyst", "How many?", name="first").after("sales")
+    second = hx.task("analyst", "And now?", name="second").after("sales", "first")
+    run = lab.start(hx.Dag.of(hx.NodeSpec("sales", load), first, second))
+    results = run.wait(120)
+
+    assert rankings(run.dag, {name: results[name] for name in ("first", "second")}) == {}
 
 
 def test_notes_stand_in_the_finding_and_above_the_code_that_leaves_the_lab(lab, serve):
