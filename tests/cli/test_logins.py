@@ -107,3 +107,11 @@ def test_panels_server_lets_nobody_in_by_the_name_of_a_missing_file(shell: Shell
     users.unlink()
     assert shows("Signed in as dana (login)", address, "swordfish")
     assert RUN not in page(address, "users.json")
+
+
+@pytest.mark.slow
+def test_panels_server_says_on_the_page_that_a_folder_is_no_store(shell):
+    shell.environment["HEXDAG_STORE"] = str(shell.home / ".hexdag")
+    server, address = served_by_panel(shell)
+    assert "HEXDAG_STORE names no store" in page(address)
+    assert "use one of" in line_with("HEXDAG_STORE: ", server)
