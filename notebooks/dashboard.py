@@ -42,6 +42,6 @@ try:
     lab, tokens = pn.state.as_cached("hexdag-lab", lab_and_tokens)
 except ValueError as error:  # Panel would leave the page blank. Visitors do not get the error, which names the store
     print(f"HEXDAG_STORE: {error}", flush=True)
-    pn.pane.Str(NO_STORE).servable(title=dashboard.TITLE)
+    dashboard.RefusedPane(NO_STORE).servable(title=dashboard.TITLE)
 else:
     serve(lab, tokens)
