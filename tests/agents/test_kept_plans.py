@@ -94,7 +94,7 @@ def test_the_command_of_the_header_gives_a_task_the_same_prompt(planned, add_wri
 
 
 @pytest.mark.parametrize("ways", [["code"], ["pull"], ["code", "pull"], ["pull", "pull"]], ids=" and ".join)
-def test_the_header_names_the_agents_the_check_and_the_notes(planned, ways):
+def test_the_header_names_the_agents_the_check_and_the_notes(lab, planned, ways):
     run, path = planned()
     for how in ways[:-1]:
         leave(run, how, path)
@@ -105,14 +105,15 @@ def test_the_header_names_the_agents_the_check_and_the_notes(planned, ways):
 
     assert re.findall(r"add_agent: (.*)\.", header) == ["writer"]
     assert re.findall(r"is_german.*done_when", header) == ["is_german(result). Pass that function as done_when"]
-    assert [ast.literal_eval(call) for call in re.findall(r"run\.steer(.*)", header)] == [("translate", NOTE)]
+    assert [eval(call, {"lab": lab}) for call in re.findall(r"run\.steer(.*)", header)] == [("translate", NOTE)]
+    assert NOTE not in path.read_text()
 
 
 def test_the_header_of_an_earlier_version_has_no_later_note(planned):
     run, _ = planned()
     run.steer("translate", NOTE)
     run.wait(60)
-    assert ["run.steer" in run.code(version) for version in (2, 3)] == [False, True]
+    assert ["The note of" in run.code(version) for version in (2, 3)] == [False, True]
 
 
 @pytest.mark.parametrize("how", ["code", "pull"])

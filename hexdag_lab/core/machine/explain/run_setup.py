@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from functools import partial
 
-from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.dag.structure.entry import Entry
 from hexdag_lab.core.machine.answers import takes_all_inputs
 from hexdag_lab.core.machine.state import RunState, Version
@@ -44,12 +43,14 @@ def setup_lines(state: RunState, version: Version) -> list[str]:
         lines.append(f"{_PLANS}, unless you want further nodes.")
     if (check := state.discussion.done_when) is not None:
         lines.append(f"{_CHECK} was {check.name}({', '.join(check.parameters)}). Pass that function as done_when=.")
-    records = version.nodes if version.number < state.version else state.nodes
+    is_latest = version.number >= state.version
+    records = state.nodes if is_latest else version.nodes
     for entry in _exported_entries(version):
         name = entry.spec.name
-        for note in records[name].notes.given if name in records else ():
-            # An agent's prompt has the words of the note, so only these words give the same prompt.
-            advice = f" To give it again: run.steer({name!r}, {masked_words(note.text)!r})" if entry.spec.agent else ""
+        for index, note in enumerate(records[name].notes.given if name in records else ()):
+            # Programs rely on it that a note's words are not in the code, so the header says where they are.
+            words = f"lab.open_run({state.run!r}).state.nodes[{name!r}].notes.texts[{index}]"
+            advice = f" To give it again: run.steer({name!r}, {words})" if entry.spec.agent and is_latest else ""
             lines.append(f"{_NOTE} {note.by} for {name} is not a part of the graph.{advice}")
     return lines
 
