@@ -144,7 +144,7 @@ def test_one_looks_proposes_is_refused_by_a_check_and_mends_it_and_another_one_v
         ([{"do": "add lok", "name": "new1"}], "lok"),
         ([step("look", params={"depth": "deep"})], "depth: Input should be a valid integer"),
         ([step("look", source="import os")], "source: Extra inputs are not permitted"),
-        ([step("look", after=["nowhere"])], "Input should be"),
+        ([step("look", after=["nowhere"])], "'nowhere' cannot be named here; use hold, load"),
         ([{"do": "remove_node", "name": "load"}], "load"),  # it is done, so it stays
         ([], "has no effect"),
     ],

@@ -61,5 +61,6 @@ def test_questions_in_a_file_get_their_own_inputs(notebook, run, analyst, tmp_pa
     results = eval(re.search(r"lab\.start.*", names["__doc__"])[0], {**names, "lab": notebook.get("lab")})
 
     assert dict(results) == {"total": 5, "scaled": 52, "remark": "Looks fine."}
-    assert all("def remark(factor, scaled):" in text for text in (prompt, analyst.asked[before + 2].prompt))
+    assert "def remark(scaled, factor):" in prompt  # as in the brackets
+    assert "def remark(factor, scaled):" in analyst.asked[before + 2].prompt
     assert "analyst (python=True)" in names["__doc__"]
