@@ -26,7 +26,7 @@ _MARKDOWN = re.compile(r"^#{1,6} |^[-*>] |^[-:| ]{5,}$|^\| |\*\*|`", re.MULTILIN
 _CONTAINERS = (dict, list, tuple, set, frozenset)
 
 Snippet = tuple[str, str, str]
-_Batch = tuple[str, list[Any], Sequence[int]]  #: a name, cells, and their rows from 1; 0 for a cell in no row
+_CellBatch = tuple[str, list[Any], Sequence[int]]  #: a name, cells, and their rows from 1; 0 for a cell in no row
 
 
 def fold(text: str) -> str:
@@ -62,7 +62,7 @@ def _may_contain(text: str, wanted: str) -> bool:
     return word in fold(text.replace("**", "").replace("`", "")) and wanted in fold(as_line(text))
 
 
-def _fields(value: Any) -> Iterator[_Batch]:
+def _fields(value: Any) -> Iterator[_CellBatch]:
     """Yield all values in batches, each with the name of its field or column, by which a secret is known."""
     todo: list[tuple[str, Any, int]] = [("", [value], 0)]
     seen: dict[int, Any] = {}  # a list may contain itself
@@ -78,7 +78,7 @@ def _fields(value: Any) -> Iterator[_Batch]:
             yield field, cells, rows
 
 
-def _batches(name: str, container: Any) -> Iterator[_Batch]:
+def _batches(name: str, container: Any) -> Iterator[_CellBatch]:
     if isinstance(container, dict):
         yield from ((str(key), [cell], [0]) for key, cell in container.items())
         yield from _batches("", list(container))
