@@ -164,10 +164,11 @@ def substitute(message: Any, error: Exception) -> ms.Message | None:
             failure = failure_of(SchemaError(f"the report of this attempt ({type(message).__name__}) {why}"))
             return ms.Failed(now, message.node, message.fence, 0.0, failure)
         case ms.CallsReported():
-            what = "a call of a model" if message.report.of_map is None else "the report of this map"
+            is_of_map = getattr(message.report, "of_map", None) is not None  # the report itself may be the bad value
+            what = "the report of this map" if is_of_map else "a call of a model"
             failure = failure_of(SchemaError(f"{what} {why}"))
             return ms.Failed(now, message.node, message.fence, 0.0, failure)
-        case ms.CastBallot(via="rule"):
+        case ms.CastBallot(via=str("rule")):
             return ms.VoterAbsent(now, message.proposal, message.by, f"its ballot {why}")
         case ms.VoterAbsent() | ms.AnswererAbsent():
             return replace(message, at=now, why=f"its error {why}")

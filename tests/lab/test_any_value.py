@@ -415,6 +415,14 @@ def test_a_report_that_cannot_be_decided_fails_its_attempt(lab):
     assert "could not be recorded: Skipped.why must be text" in run.nodes["held"].failure
 
 
+@pytest.mark.parametrize("field", [field.name for field in fields(ms.CallsReported)])
+def test_a_report_of_calls_with_an_empty_field_leaves_the_lab_working(lab, field):
+    run, _ = busy_run(lab)
+    report = ms.CallsReported(time.time(), "held", 1, -1, CallReport(), "inline")
+    lab.doors.put(run.id, replace(report, **{field: None}))
+    assert_all_is_well(lab, run)
+
+
 def test_a_note_that_cannot_be_saved_does_not_keep_the_run_from_ending(lab):
     run = lab.start(hx.Dag.of(held))
     gates.reached("held")

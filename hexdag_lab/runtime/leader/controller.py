@@ -739,7 +739,8 @@ def _needs_redeciding(item: InboxItem) -> bool:
 
 
 def _is_of_walker(message: object) -> bool:
-    if not isinstance(message, ms.CallsReported):
+    # Nothing has checked the message yet, and an error here would stop the controller.
+    if not isinstance(message, ms.CallsReported) or not (type(message.node) is str and type(message.fence) is int):
         return False
     return AttemptKind.of(message.node, message.fence) is AttemptKind.WALKER
 
