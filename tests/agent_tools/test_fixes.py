@@ -32,6 +32,8 @@ ONLY_FOR_PEOPLE = (
     "core/votes/agent.py::key_of",
     "core/evidence/proposed_parts.py::_find",
     "lab/agent_bench.py",
+    "lab/answers.py::refusal_to_debug",
+    "lab/answers.py::refuse_in_study",  # only `run.improve` calls it
     "lab/agents/invitation.py::_taken",
     "lab/agents/invitation.py::_token_file",
     "lab/connection/blob_place.py",
