@@ -336,7 +336,9 @@ def _reservation_for(state: RunState, intent: CallIntent, source: CallSource, no
         reservation = replace(reservation, tokens=intent.tokens)
     if not intent.digest:
         return reservation
-    reservation = with_turn(state, _with_key(state, reservation, intent), intent)
+    reservation = _with_key(state, reservation, intent)
+    if intent.turn:  # only the requests of a task have one
+        reservation = with_turn(state, reservation, intent)
     if intent.old_step and not source.is_walker and reservation.key not in state.ledger.answers:
         reservation = _with_old_key(state, reservation, intent) or reservation
     rewound = RewoundPass.of(state, source.node, source.fence, intent.id) if state.trials else None
@@ -346,7 +348,8 @@ def _reservation_for(state: RunState, intent: CallIntent, source: CallSource, no
         return replayed
     if intent.is_fresh or not state.ledger.models.replay:
         return reservation
-    for call in filter(None, (as_first_asked(state, reservation), reservation)):
+    first_request = as_first_asked(state, reservation) if reservation.turn else None
+    for call in filter(None, (first_request, reservation)):
         recorded = state.ledger.answers.get(call.key)
         if recorded is not None and _is_replayed(state, recorded, call, now):
             return replace(call, amount=FREE, replays=recorded.call)

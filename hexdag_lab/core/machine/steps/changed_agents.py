@@ -20,7 +20,7 @@ from .record import StepEntry
 def with_turn(state: RunState, call: CallReservation, intent: CallIntent) -> CallReservation:
     """Return the reservation of a task's request with the key of its turn, and any other as it is."""
     place, node = call.place, call.source.node
-    if not intent.turn or place is None or not call.source.kind.is_real or node not in state.nodes:
+    if place is None or not call.source.kind.is_real or node not in state.nodes:
         return call
     if not place.stage and node not in state.dag:
         return call

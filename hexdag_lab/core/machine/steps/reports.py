@@ -56,7 +56,12 @@ def on_report(step: Step, sent: ms.CallsReported) -> None:
 
 
 def _answer_repeats(step: Step, m: ms.CallsReported) -> Repeated:
-    if len(m.report.repeats) != 1 or not _is_running(step, m):
+    if len(m.report.repeats) != 1:
+        return NO_REPEATS
+    (repeats,) = m.report.repeats
+    # Most nodes never get a note, and their calls take the short way.
+    may_repeat = repeats.count or repeats.looks or step.state.steps.of_node(m.node).stamp.notes
+    if not may_repeat or not _is_running(step, m):
         return NO_REPEATS
     return answer_repeats_of_node(step, m.node, m.report)
 
