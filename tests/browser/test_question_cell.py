@@ -1,6 +1,7 @@
 """A question's cell in JupyterLab and Notebook 7: its note, its saved output, and *Take the code*."""
 
 import json
+import re
 
 import pytest
 
@@ -98,8 +99,9 @@ def test_take_the_code_replaces_only_its_own_cell_and_can_be_undone(open_noteboo
         expect(editor(page, number)).to_contain_text("%%ask")
 
     editor(page, 2).click()
-    page.keyboard.press("Control+End")
-    page.keyboard.press("Backspace")
+    # Not Backspace: the editor would join that edit and the next to one undo, if they came within half a second.
+    page.keyboard.press("Control+z")
+    expect(editor(page, 2)).to_have_text(re.compile(r"sold\?$"))
     press(page, 3, "Take the code")
     expect(editor(page, 3)).to_contain_text("half = half(total.result())")
     press(page, 2, "Take the code")
