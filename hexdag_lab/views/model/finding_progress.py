@@ -1,4 +1,4 @@
-"""What a node without a result waits for or does, in plain words. `run.why` has the ids and the tallies."""
+"""Says in plain words why a node has no result yet. For the ids of proposals and their votes, see `run.why`."""
 
 from __future__ import annotations
 
@@ -23,7 +23,8 @@ MAX_NAMED = 2  #: nodes in a sentence
 
 def describe_wait(state: RunState, node: str) -> str:
     """Say why a node does not move; empty if it does."""
-    rec, reason = state.nodes[node], why(state, node) or ""
+    rec = state.nodes[node]
+    reason = why(state, node) or ""
     if not reason or rec.state in SETTLED or state.status is RunStatus.PAUSED or state.queue is not None:
         return reason
     requests = [(entry.request, entry.intent.name) for entry in state.steps.waiting_in(node)]

@@ -73,7 +73,8 @@ def _answers_and_messages(state: RunState, events: Sequence[ev.AnyEvent]) -> Ite
 
 
 def _answer(state: RunState, answer: ev.QuestionAnswered | Question, ask: Ask, at: float) -> PersonDecision:
-    title, value = node_title(state.dag, answer.node), json.loads(answer.value or "null")
+    title = node_title(state.dag, answer.node)
+    value = json.loads(answer.value or "null")
     if ask.takes_result:  # its text and the given result are as private as the call's arguments
         option = value if isinstance(value, str) else WAS_DONE
         return _decision(at, answer.by, "answered", f"whether an action of {title} was done", option)
