@@ -116,6 +116,39 @@ def taker_votes_on_a_call(witness, **model):
         return run.wait(60)["order"], executions(witness), ballots(run)
 
 
+def ask_analyst(lab, model, question="How many units?\n\nCount <all> regions."):
+    lab.add_agent(hx.LLMAgent("analyst", model="scripted", python=True, **model))
+    lab.add_agent(hx.LLMAgent("reviewer", model="other", **model))
+    return lab.start(goal=question, inputs={"units": [1, 2, 3], "region": "all"})
+
+
+def answer_sent_back_twice(witness, **model):
+    with hx.Lab(pool="inline", store="memory://") as lab:
+        run = ask_analyst(lab, model)
+        return run.wait(60)["answer"], run.explanation("answer"), [reason for _, reason in ballots(run)]
+
+
+def answer_with_a_note(witness, **model):
+    with hx.Lab(pool="inline", store="memory://") as lab:
+        run = ask_analyst(lab, model)
+        first = run.wait(60)["answer"]
+        run.steer("answer", "Only the largest")
+        return first, run.wait(60)["answer"], run.explanation("answer")
+
+
+def answer_in_words(witness, **model):
+    with hx.Lab(pool="inline", store="memory://") as lab:
+        return ask_analyst(lab, model, "What is a median?").wait(60)["answer"]
+
+
+def defines(expression):
+    return ToolCall("python", {"code": f"def answer(units):\n    return {expression}\n"})
+
+
+def objection(reason):
+    return {"reason": reason, "decision": "request_changes"}
+
+
 SEARCH, ORDER_ONE = ToolCall("search", {"query": "price"}), ToolCall("order", {"count": 1})
 CHECK = {"do": "add auditor", "name": "new1", "params": {"title": "Check", "task": "Check the offer."}, "after": []}
 PLAN = {"reason": "one check is enough", "steps": [CHECK]}
@@ -131,4 +164,16 @@ TEAMS = {
     "typed_node": Team(typed_node, [SEARCH, {"price": "much"}, {"price": 9000}], 9000),
     "taker_votes_on_a_plan": Team(taker_votes_on_a_plan, [PLAN, YES, "It is fair."], (["It is fair."], APPROVED)),
     "taker_votes_on_a_call": Team(taker_votes_on_a_call, [ORDER_ONE, YES, "Ordered."], ("Ordered.", ONCE, APPROVED)),
+}
+SUM = [defines("sum(units)"), "Six units.", YES]
+COUNT = [defines("len(units)"), "Three units.", objection("it counts rows")]
+LARGEST = [defines("max(units)"), "At most three."]
+COMPUTING_TEAMS = {
+    "answer_sent_back_twice": Team(
+        answer_sent_back_twice,
+        [*COUNT, *LARGEST, {"reason": "?"}, objection("it takes one row"), *SUM],
+        (6, "Six units.", ["it counts rows", "it takes one row", "it serves the goal"]),
+    ),
+    "answer_with_a_note": Team(answer_with_a_note, [*SUM, *LARGEST, YES], (6, 3, "At most three.")),
+    "answer_in_words": Team(answer_in_words, ["The middle value.", "The middle value.", YES], "The middle value."),
 }

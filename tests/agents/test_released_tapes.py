@@ -11,12 +11,14 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.testing.endpoint import ScriptedEndpoint, in_turn
+from tests.agents.computing.kit import COMPUTES
 from tests.agents.conftest import NEEDS_MODELS, calls
-from tests.agents.recorded_teams import TEAMS
+from tests.agents.recorded_teams import COMPUTING_TEAMS, TEAMS
 from tests.runtime.kit import open_gate, pass_gate, until
 
 pytestmark = NEEDS_MODELS
 TAPES = Path(__file__).parents[1] / "released" / "tapes"
+ALL_TEAMS = TEAMS | COMPUTING_TEAMS
 ADD = {"do": "add clean", "name": "new1", "after": ["load"], "params": {"strict": True}}
 REMOVE_FINISHED = {"do": "remove_node", "name": "load"}
 #: by the name of a tape: the agent's options, and the step in each of the model's answers
@@ -60,7 +62,8 @@ def play(case, folder, **model):
 
 def tapes_of(cases):
     tapes = [tape for tape in sorted(TAPES.glob("*/*.jsonl")) if tape.stem in cases]
-    return pytest.mark.parametrize("tape", tapes, ids=lambda tape: f"{tape.parent.name}-{tape.stem}")
+    marked = [pytest.param(tape, marks=COMPUTES if tape.stem in COMPUTING_TEAMS else ()) for tape in tapes]
+    return pytest.mark.parametrize("tape", marked, ids=lambda tape: f"{tape.parent.name}-{tape.stem}")
 
 
 @tapes_of(CASES)
@@ -72,15 +75,15 @@ def test_a_recorded_proposal_is_made_again_without_a_model(tape, serve, tmp_path
     assert not endpoint.asked
 
 
-@tapes_of(TEAMS)
+@tapes_of(ALL_TEAMS)
 def test_recorded_tasks_and_votes_play_without_a_model(tape, serve, tmp_path):
-    endpoint, team = serve("not asked"), TEAMS[tape.stem]
+    endpoint, team = serve("not asked"), ALL_TEAMS[tape.stem]
     assert team.work(tmp_path / "witness", url=endpoint.url, rehearse=tape) == team.outcome
     assert not endpoint.asked
 
 
 def test_every_tape_is_played():
-    assert {tape.stem for tape in TAPES.glob("*/*.jsonl")} == {*CASES, *TEAMS}
+    assert {tape.stem for tape in TAPES.glob("*/*.jsonl")} == {*CASES, *ALL_TEAMS}
 
 
 def record(release):
@@ -89,7 +92,7 @@ def record(release):
         answers = [{"reason": "the table has gaps", "steps": [step]} for step in steps]
         with ScriptedEndpoint(in_turn(*answers)) as endpoint, TemporaryDirectory() as folder:
             play(case, Path(folder), url=endpoint.url, record=TAPES / release / f"{case}.jsonl")
-    for name, team in TEAMS.items():
+    for name, team in ALL_TEAMS.items():
         with ScriptedEndpoint(in_turn(*team.answers)) as endpoint, TemporaryDirectory() as folder:
             tape = TAPES / release / f"{name}.jsonl"
             assert team.work(Path(folder, "witness"), url=endpoint.url, record=tape) == team.outcome

@@ -17,7 +17,7 @@ pytestmark = [
     pytest.mark.process,
     pytest.mark.timeout(300),  # a program may take 240 s on a machine that is busy elsewhere
 ]
-RELEASES = sorted(path for path in Path(__file__).parent.iterdir() if (path / "programs").is_dir())
+RELEASES = sorted(path for path in Path(__file__).parent.iterdir() if (path / "check_stores.py").is_file())
 PROGRAMS = [program for release in RELEASES for program in sorted((release / "programs").glob("*.py"))]
 SLOW_PROGRAMS = [program for release in RELEASES for program in sorted((release / "programs").glob("slow/*.py"))]
 SURFACES = [surface for release in RELEASES for surface in sorted(release.glob("surface*.json"))]
