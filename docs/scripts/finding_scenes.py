@@ -137,9 +137,9 @@ def script(sales: pd.DataFrame, returns: pd.DataFrame) -> Script:
         f"rose by €{-table['from_refunds']['South']:,}. North and West hardly moved."
     )
     analyst = in_turn(
-        ToolCall("python", {"code": CARELESS_CODE}),
+        ToolCall("run_python", {"code": CARELESS_CODE}),
         "Revenue has hardly moved.",
-        ToolCall("python", {"code": CODE}),
+        ToolCall("run_python", {"code": CODE}),
         words,
     )
     reviewer = in_turn(

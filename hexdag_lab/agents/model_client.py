@@ -34,10 +34,11 @@ from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.runs.agent_calls import CallOutcome
 from hexdag_lab.worker.surroundings.notices import warn_user
 
+from .answer_turns import AnswerTurn
 from .model_config import ContextFull, ConversationEnd, Endpoint, Mind, ModelQuestion, ModelTool, NoAnswer, ToolImage
 from .model_requests import LimitedModel, ModelAttempt, connected
 from .prompt_context import framed
-from .recordings import NotRecorded
+from .recordings import NotRecorded, TapeQuestion
 
 _log = logging.getLogger(__name__)
 
@@ -223,7 +224,7 @@ def _new_agent(form: Any, instructions: str, retries: int, is_native: bool, may_
 _shared_agent = lru_cache(maxsize=16)(_new_agent)  # making one writes the whole schema of its form
 
 
-def _question_key(question: ModelQuestion, endpoint: Endpoint, messages: list[ModelMessage]) -> str:
+def _question_key(question: ModelQuestion, endpoint: Endpoint, messages: list[ModelMessage]) -> TapeQuestion:
     """A question in a recording: the model, the schema of the answer, the prompt, and the later messages."""
     schema = TypeAdapter(question.form).json_schema()
     if question.purpose == "propose":
@@ -234,18 +235,26 @@ def _question_key(question: ModelQuestion, endpoint: Endpoint, messages: list[Mo
         for part in message.parts:
             said = getattr(part, "content", None) or getattr(part, "args", None) or ""
             lines.append(f"{part.part_kind} {said if isinstance(said, str) else dumps(said, default=str)}")
-    return "\n".join(lines)
+    return TapeQuestion("\n".join(lines), _answer_turn(question, messages))
+
+
+def _answer_turn(question: ModelQuestion, messages: list[ModelMessage]) -> AnswerTurn | None:
+    if question.answer_turn is None:
+        return None
+    responses = sum(isinstance(message, ModelResponse) for message in messages)
+    return question.answer_turn()._replace(turn=responses + 1)
 
 
 # -- conversations
 
 
-def turn_key(question: ModelQuestion, messages: list[ModelMessage]) -> str:
+def turn_key(question: ModelQuestion, messages: list[ModelMessage]) -> TapeQuestion:
     """A turn in a recording: the prompt, and the model's calls so far. Results have ids and times, and are left out."""
     answers = [message for message in messages if isinstance(message, ModelResponse)]
     calls = dumps([(call.tool_name, call.args) for answer in answers for call in answer.tool_calls], sort_keys=True)
     turn = f"turn {len(answers) + 1} after calls {sha256(calls.encode()).hexdigest()}"
-    return "\n".join([question.instructions, question.matter or question.prompt, turn])
+    text = "\n".join([question.instructions, question.matter or question.prompt, turn])
+    return TapeQuestion(text, _answer_turn(question, messages))
 
 
 async def _tool_result(tools: Mapping[str, ModelTool], call: ToolCallPart) -> str | list[str | BinaryContent]:

@@ -24,6 +24,7 @@ from hexdag_lab.model_calls.formats.format import TokenUsage
 from hexdag_lab.model_calls.prices import price_at
 from hexdag_lab.worker.reporter.agent_link import AgentLink
 
+from .answer_turns import AnswerTurn
 from .model_names import likely_name
 from .prompt_context import TOKENS
 from .shown_pictures import ShownPicture
@@ -276,6 +277,8 @@ class ModelQuestion:
     matter        identifies the question in a recording, independent of the progress of the run
     link          to the ledger of the run; None outside of a run
     pictures      those whose ids are in the prompt of a node
+    answer_turn   for an answer with code, or a vote on one: returns what finds its first request in a recording
+    old_tools     the present name of each tool that a model may call by an earlier one
     """
 
     purpose: str
@@ -290,6 +293,8 @@ class ModelQuestion:
     matter: str = ""
     link: AgentLink | None = None
     pictures: tuple[ShownPicture, ...] = ()
+    answer_turn: Callable[[], AnswerTurn] | None = None
+    old_tools: Mapping[str, str] = field(default_factory=dict)
 
     @property
     def text(self) -> str:

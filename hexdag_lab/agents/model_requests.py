@@ -68,7 +68,7 @@ from .model_config import (
 from .model_quirks import ServerQuirks, with_answer_as_call, with_portable_form
 from .model_settings import settings_for
 from .prompt_context import tokens_of
-from .recordings import Tape
+from .recordings import Tape, TapeQuestion
 
 _log = logging.getLogger(__name__)
 
@@ -84,8 +84,8 @@ _EXTRA = re.compile(r"pydantic-ai-slim\[[\w,-]+\]")
 _QUIRKS: dict[ModelServer, ServerQuirks] = {}
 _SHOWN_RATES: dict[Endpoint, tuple[Fraction, Fraction]] = {}  # of the model that has answered for a deployment
 
-RecordingKey = Callable[[list[ModelMessage]], str]
-"""Returns the text by which a recording finds the answer to some messages."""
+RecordingKey = Callable[[list[ModelMessage]], TapeQuestion]
+"""Returns that by which a recording finds the answer to some messages."""
 
 
 def check_provider(endpoint: Endpoint) -> None:
@@ -492,6 +492,8 @@ class LimitedModel(WrapperModel):
         tokens, cost = (0, 0), None
         try:
             response = await self._send(messages, parameters)
+            for call in response.tool_calls:
+                call.tool_name = self._attempt.question.old_tools.get(call.tool_name, call.tool_name)
             usage = response.usage
             if usage.input_tokens or usage.output_tokens:
                 tokens, cost = (usage.input_tokens, usage.output_tokens), self._billed(response)
@@ -542,7 +544,8 @@ class LimitedModel(WrapperModel):
         node = self._attempt.question.about if self._attempt.question.purpose == "run" else ""
         if mind.rehearse is not None:
             run = self._attempt.question.spending().run
-            return _response(tape_of(mind.rehearse).play(self._recording_key(messages), run, node=node))
+            text, turn = self._recording_key(messages)
+            return _response(tape_of(mind.rehearse).play(text, run, node=node, turn=turn))
         attempt = self._attempt
         settings = settings_for(mind, self._endpoint, self.wrapped, attempt.answer_tokens)
         settings |= ModelSettings(max_tokens=attempt.answer_tokens, timeout=attempt.seconds)
@@ -557,7 +560,8 @@ class LimitedModel(WrapperModel):
         # Whether a rehearsal would be cut off here too depends on which of its tasks has run first.
         if mind.record is not None and not self._is_asked_again(response):
             answer = ModelMessagesTypeAdapter.dump_json([response])
-            tape_of(mind.record).record(self._recording_key(messages), answer, node=node)
+            text, turn = self._recording_key(messages)
+            tape_of(mind.record).record(text, answer, node=node, turn=turn)
         return response
 
     def _billed(self, response: ModelResponse) -> Fraction | None:

@@ -4,6 +4,9 @@ There is one line of JSON for each answer, with the question and the bytes of th
 model. If a question is not on the tape, the error shows the most similar one. A question is identified by its subject
 (the change, the event, the goal, later messages), not by the progress of the run. Measured seconds are ignored, because
 they differ in each run. Keys are masked in the questions, and stay in the answers.
+
+The requests for an answer with code, and for the votes on it, are found by their `AnswerTurn`. So these prompts may be
+reworded, while all others have to stay as they are.
 """
 
 from __future__ import annotations
@@ -22,6 +25,8 @@ from hexdag_lab.core.base.errors import HexdagError, SchemaError
 from hexdag_lab.core.base.secrets import HIDDEN, masked_words
 from hexdag_lab.support.text_files import read_text
 from hexdag_lab.worker.surroundings.notices import warn_user
+
+from .answer_turns import AnswerTurn
 
 _SECONDS = re.compile(r"-?\d+(?:\.\d+)? s\b")
 REVISION = "a revision is asked for"  #: stands for the event in the question that follows a request for changes
@@ -46,10 +51,18 @@ class NotRecorded(HexdagError):
     """A rehearsal has no answer to a question. The message shows the most similar question and the difference."""
 
 
+class TapeQuestion(NamedTuple):
+    """A request as a recording knows it."""
+
+    text: str
+    turn: AnswerTurn | None = None  #: if it has one, that finds it in place of the text
+
+
 class _TapeRow(NamedTuple):
     question: str  #: up to release 0.10, with its keys
     answer: bytes
     node: str  #: empty for a vote or a proposal, and up to release 0.10
+    turn: str | None  #: the key of its `AnswerTurn`, or empty; None up to release 0.11
 
 
 class Tape:
@@ -60,9 +73,10 @@ class Tape:
         self._lock = threading.Lock()
         self._played: dict[tuple[str, str, str], int] = {}
 
-    def record(self, question: str, answer: bytes, *, node: str = "") -> None:
+    def record(self, question: str, answer: bytes, *, node: str = "", turn: AnswerTurn | None = None) -> None:
         """Add an answer. `node` is the one that has asked, if any."""
         row = {"question": _without_keys(question), "answer": answer.decode(), "sha256": sha256(answer).hexdigest()}
+        row["turn"] = "" if turn is None else turn.key
         if node:
             row["node"] = node
         line = json.dumps(row, ensure_ascii=False) + "\n"
@@ -75,23 +89,25 @@ class Tape:
             else:
                 warnings.warn(text, stacklevel=2)
 
-    def play(self, question: str, take: str = "", *, node: str = "") -> bytes:
+    def play(self, question: str, take: str = "", *, node: str = "", turn: AnswerTurn | None = None) -> bytes:
         """The recorded answer to a question. If the question repeats, the next answer to it, and finally the last one
         again. This is counted separately for each `take`, such as a run.
 
         Raises `NotRecorded`, and `SchemaError` if the tape is damaged or missing."""
         rows = self._rows()
-        asked, matches = _rows_for(question, rows)
+        asked, matches = _rows_for(question, rows) if turn is None else _rows_of_turn(turn, question, rows)
+        if not matches and turn is not None and (turns := [row.turn for row in rows if row.turn]):
+            raise NotRecorded(self._nearest(turn.key, turns))
         if not matches:
             raise NotRecorded(self._nearest(_without_keys(question), [_without_keys(row.question) for row in rows]))
         # Two nodes may ask the same, and either may be first.
         own_rows = [row for row in matches if row.node == node]
         counter = (take, asked, node if own_rows else "")
         with self._lock:
-            turn = self._played.get(counter, 0)
-            self._played[counter] = turn + 1
+            played = self._played.get(counter, 0)
+            self._played[counter] = played + 1
         matches = own_rows or matches
-        return matches[min(turn, len(matches) - 1)].answer
+        return matches[min(played, len(matches) - 1)].answer
 
     def _rows(self) -> list[_TapeRow]:
         try:
@@ -112,7 +128,7 @@ class Tape:
                 raise SchemaError(f"{self.path}, line {number}: not a recording: {error!r}; record it again") from error
             if sha256(answer).hexdigest() != row.get("sha256"):
                 raise SchemaError(f"{self.path}, line {number}: the answer does not match its hash; record it again")
-            rows.append(_TapeRow(question, answer, row.get("node", "")))
+            rows.append(_TapeRow(question, answer, row.get("node", ""), row.get("turn")))
         return rows
 
     def _nearest(self, question: str, recorded: list[str]) -> str:
@@ -139,6 +155,18 @@ def _rows_for(question: str, rows: list[_TapeRow]) -> tuple[str, list[_TapeRow]]
                 return asked, matches
     asked = same(_without_keys(question))
     return asked, [row for row in rows if _differs_only_in_cuts(asked, same(_without_keys(row.question)))]
+
+
+def _rows_of_turn(turn: AnswerTurn, prompt: str, rows: list[_TapeRow]) -> tuple[str, list[_TapeRow]]:
+    """Return the rows of a turn, and the prompt that they share."""
+    key = turn.key
+    matches = [row for row in rows if row.turn == key or (row.turn is None and turn.is_in_old_prompt(row.question))]
+    if not matches:
+        return "", []
+    # A tape may have the same question about two tables, or for two reviewers. Only the prompts tell those apart.
+    words = set(same(_without_keys(prompt)).split())
+    closest = min((same(row.question) for row in matches), key=lambda other: len(words ^ set(other.split())))
+    return closest, [row for row in matches if same(row.question) == closest]
 
 
 def _without_keys(question: str) -> str:

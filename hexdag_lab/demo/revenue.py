@@ -26,9 +26,9 @@ CODE = CARELESS_CODE.replace("    rows =", '    refunds = refunds.groupby("order
 def start_server() -> ScriptedEndpoint:
     """Start a server with the models "analyst" and "reviewer"."""
     analyst = in_turn(
-        ToolCall("python", {"code": CARELESS_CODE}),
+        ToolCall("run_python", {"code": CARELESS_CODE}),
         "Our revenue after refunds is $1,350.",
-        ToolCall("python", {"code": CODE}),
+        ToolCall("run_python", {"code": CODE}),
         "Our revenue after refunds is $850.",
     )
     reviewer = in_turn(

@@ -34,13 +34,14 @@ from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.machine.events import UNHOOKED, AnyEvent
 from hexdag_lab.core.machine.execution.holds import is_about_nodes
+from hexdag_lab.core.runs.computation import TRY_NAMES
 from hexdag_lab.core.runs.sandbox import Sandbox
 from hexdag_lab.core.votes.agent import Role
 from hexdag_lab.lab import Run
 
 from .asking import GRACE
 from .computing.computes import Computes
-from .computing.prompts import DOES, PYTHON
+from .computing.prompts import DOES
 from .proposing.drafting import DraftOccasion, draft_change
 from .proposing.occasions import WORD, Proposes, Replies
 from .proposing.prompts import (
@@ -270,8 +271,8 @@ class LLMAgent(Agent):
         if not self.runs or not isinstance(self.run, Computes | None):
             other = "run" if self.runs else "runs=False"
             raise SchemaError(f"{self.id}: with {other}, its model runs no node, so leave out that or python=True")
-        if PYTHON in names_of_tools(self.tools):
-            text = f"{self.id}: python=True adds a tool named {PYTHON}"
+        if clashes := [name for name in names_of_tools(self.tools) if name in TRY_NAMES]:
+            text = f"{self.id}: python=True adds a tool that takes the calls of {clashes[0]}"
             raise SchemaError(f"{text}; leave out your own, or rename it with hx.tool(name=…)")
         sandbox = Sandbox() if self.sandbox is True else self.sandbox
         self.does = self.does or DOES

@@ -179,10 +179,10 @@ def weather_team(prompt: str) -> Any:
     _, sent_back, latest = prompt.rpartition("Your answer was sent back")
     _, has_tried, result = latest.rpartition(" returns:")
     if "def wet_days" in prompt:
-        return _explain_wet_days(result) if has_tried else ToolCall("python", {"code": WET_DAYS})
+        return _explain_wet_days(result) if has_tried else ToolCall("run_python", {"code": WET_DAYS})
     if has_tried:
         return _explain_rain(result)
-    return ToolCall("python", {"code": RAIN if sent_back else RAIN.replace(".mean()", ".sum()")})
+    return ToolCall("run_python", {"code": RAIN if sent_back else RAIN.replace(".mean()", ".sum()")})
 
 
 def _review_answer(prompt: str) -> dict[str, str]:

@@ -22,7 +22,7 @@ from tests.benchmarks.page import command, machine
 from tests.benchmarks.studies import apart
 
 TRIES, MONTHS, MONTH_ROWS = 20, 12, 100_000
-EMPTY_TRY = ToolCall("python", {"code": "len(sales)"})
+EMPTY_TRY = ToolCall("run_python", {"code": "len(sales)"})
 ANSWER = "def answer(sales):\n    return sales.groupby('region').units.sum()\n"
 
 
@@ -79,7 +79,10 @@ def monthly_tables(rows: int) -> tuple[int, float, float]:
     variables: dict = {}
     exec(ANSWER, variables)
     in_lab, by_call = [], []
-    with ScriptedEndpoint(in_turn(ToolCall("python", {"code": ANSWER}), "See the table.")) as server, hx.Lab() as lab:
+    with (
+        ScriptedEndpoint(in_turn(ToolCall("run_python", {"code": ANSWER}), "See the table.")) as server,
+        hx.Lab() as lab,
+    ):
         lab.add_agent(hx.LLMAgent("analyst", model="scripted", url=server.url, python=True))
         run = lab.start(goal="How many units in each region?", inputs={"sales": tables[0]})
         run.wait(600)

@@ -10,6 +10,10 @@ from hexdag_lab.core.dag.answer import CodeAnswer, InputMark
 from .sandbox import Sandbox
 
 RUNS_ANSWER = "answer"  #: as `Task.runs`: the code of the node's answer runs in place of its agent
+TRY_TOOL = "run_python"  #: the tool with which a model tries code, and the name of that step
+#: Stored tries and recordings of release 0.11 have this name, which OpenAI refuses.
+OLD_TRY_TOOL = "python"
+TRY_NAMES = (TRY_TOOL, OLD_TRY_TOOL)
 TRY_SECONDS = 120.0  #: for each run of an agent's code, unless its node has a `timeout=`
 
 

@@ -15,6 +15,7 @@ from typing import Any
 
 from pydantic import PydanticUserError, TypeAdapter, ValidationError
 
+from hexdag_lab.agents.answer_turns import AnswerTurn
 from hexdag_lab.agents.data_text import describe_inputs, shown_pictures_in
 from hexdag_lab.agents.model_config import ModelQuestion
 from hexdag_lab.agents.prompt_context import framed_whole
@@ -27,6 +28,7 @@ from hexdag_lab.core.dag.answer import CodeAnswer, notes_digest, steer_call, tex
 from hexdag_lab.core.dag.code.proposed_text.answer_function import python_name
 from hexdag_lab.core.dag.tasks import TEXT, TITLE, do_task
 from hexdag_lab.core.runs.attempt import Spending
+from hexdag_lab.core.runs.computation import OLD_TRY_TOOL, TRY_TOOL
 from hexdag_lab.core.runs.inputs import names_no_input
 from hexdag_lab.core.runs.sandbox import arguments_of
 from hexdag_lab.llm.asking import goal_text
@@ -45,7 +47,7 @@ from hexdag_lab.worker.services import current_services
 from hexdag_lab.worker.surroundings.notices import warn_user
 
 from . import prompts
-from .prompts import DOES, PYTHON
+from .prompts import DOES
 from .tries import TriedFunction, Tries
 
 MAX_ACTION = 400  #: characters of the line about one action
@@ -56,7 +58,7 @@ CALLS_TO_DEFINE = 2  #: one for the try, and one for the words
 class Analysis:
     """One attempt of a node whose agent computes. It is the `Supervisor` of its conversation."""
 
-    lab_tools = frozenset({PYTHON})
+    lab_tools = frozenset({TRY_TOOL})
 
     def __init__(self, agent: Works, given: dict[str, Any]) -> None:
         """This reads all inputs, and may take a while."""
@@ -95,23 +97,26 @@ class Analysis:
             self._present = await asyncio.to_thread(self._tries.call_present_code, answer.source)
             pictures = (*self._present.pictures, *pictures)
         spending = ctx.task.spending or Spending()
-        matter = self._prompt()
         question = ModelQuestion(
             "run",
             ctx.node,
             self._instructions(),
-            f"{matter}\n{prompts.libraries_text()}",
+            f"{self._prompt()}\n{prompts.libraries_text()}",
             spending=lambda: spending,
             called=ctx.called,
-            matter=matter,  # a recording also plays where other libraries are installed
             link=AgentLink.in_node(ctx.task.proposer),
             pictures=pictures,
+            answer_turn=self._answer_turn,
+            old_tools={OLD_TRY_TOOL: TRY_TOOL},
         )
         no_inputs = WholeInputs({}, reader=self._agent.mind)
         words = await self._agent.converse(
             question, no_inputs, ctx.log, self._reader, lab_tools=[self._tries.toolset], supervisor=self
         )
         return self._as_result(words)
+
+    def _answer_turn(self) -> AnswerTurn:
+        return AnswerTurn("run", self._question, tuple(self._inputs), tuple(self._reader.notes))
 
     # -- the prompt
 

@@ -1,4 +1,4 @@
-"""`Tries`: the tool `python`. Each call runs in a clean sandbox, and is a step that replays."""
+"""`Tries`: the tool `run_python`. Each call runs in a clean sandbox, and is a step that replays."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from hexdag_lab.core.dag.code.proposed_text.answer_function import (
     reads_any,
     tries_to_define,
 )
-from hexdag_lab.core.runs.computation import Computation, TryOutput
+from hexdag_lab.core.runs.computation import TRY_TOOL, Computation, TryOutput
 from hexdag_lab.core.runs.run import NodeState, Tried
 from hexdag_lab.llm.working.tool_results import LabResult
 from hexdag_lab.serialization import stored, values
@@ -41,7 +41,6 @@ from hexdag_lab.worker.steps.invocation import keyed_by_inputs
 from hexdag_lab.worker.steps.tool import tool
 
 from . import prompts
-from .prompts import PYTHON
 
 MAX_PLOTS = 3  #: of one try
 MAX_PRINTED = 4000  #: characters of what a try has printed, and of its error
@@ -84,10 +83,10 @@ class Tries:
         self._is_sandboxed = ctx.task.computation.sandbox is not None
         self._has_fault = False
 
-        def python(code: str) -> Any:  # pydantic-ai would warn that a `TryRecord` has no schema
-            return self._take_step(PYTHON, self._run, code)
+        def run_python(code: str) -> Any:  # pydantic-ai would warn that a `TryRecord` has no schema
+            return self._take_step(TRY_TOOL, self._run, code)
 
-        self.toolset = _RecordingToolset(FunctionToolset([Tool(python, description=prompts.TOOL)]), self)
+        self.toolset = _RecordingToolset(FunctionToolset([Tool(run_python, description=prompts.TOOL)]), self)
 
     @property
     def first_line(self) -> str:
@@ -150,7 +149,7 @@ class Tries:
             step = self._call(source)
         # A try that calls its own function has drawn the same chart.
         pictures = step["pictures"] or list(outcome.plots)
-        lines = [framed_whole(output, PYTHON)] if output else []
+        lines = [framed_whole(output, TRY_TOOL)] if output else []
         if step["outcome"]:
             lines.append(step["outcome"])
         if len(pictures) > MAX_PLOTS:
@@ -169,10 +168,10 @@ class Tries:
         outcome = call_answer(self._ctx, self._scratch, source)
         if outcome.error:
             error = masked_text(cut(outcome.traceback, MAX_PRINTED))
-            text = prompts.CALL_FAILS.format(name=name, error=framed_whole(error, PYTHON))
+            text = prompts.CALL_FAILS.format(name=name, error=framed_whole(error, TRY_TOOL))
             return self._new_record(source, text, error=error, seconds=outcome.seconds)
         value = value_text(outcome.value)
-        text = prompts.VALUE.format(name=name, value=framed_whole(value, PYTHON))
+        text = prompts.VALUE.format(name=name, value=framed_whole(value, TRY_TOOL))
         step = self._new_record(source, text, value=value, seconds=outcome.seconds)
         step["pictures"] = pictures_in(outcome.value)
         step["tried"] = encode(self._stored(outcome))

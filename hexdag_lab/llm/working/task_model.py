@@ -13,6 +13,7 @@ from pydantic_ai.settings import ModelSettings
 from hexdag_lab.agents.model_client import first_answer, turn_key
 from hexdag_lab.agents.model_config import ContextFull, Endpoint, Mind, ModelQuestion, NoAnswer
 from hexdag_lab.agents.model_requests import LimitedModel, ModelAttempt, connected
+from hexdag_lab.agents.recordings import TapeQuestion
 from hexdag_lab.agents.whole_inputs import LONGER_CONTEXT
 from hexdag_lab.core.base.wording import counted
 from hexdag_lab.core.runs.agent_calls import CallOutcome
@@ -124,7 +125,7 @@ class TaskModel(Model):
         return self._empty_answers.check(response, parameters, endpoint.name)
 
     def _with_limits(self, wrapped: Model, attempt: ModelAttempt, conversation: list[ModelMessage]) -> Model:
-        def recording_key(_sent: list[ModelMessage]) -> str:
+        def recording_key(_sent: list[ModelMessage]) -> TapeQuestion:
             return self._recording_key(conversation)
 
         scope = current_recorder()
@@ -132,7 +133,8 @@ class TaskModel(Model):
             return ReplayedModel(wrapped, attempt, recording_key, scope, self._agent, conversation)
         return LimitedModel(wrapped, attempt, recording_key, cached=True)  # no lab records it
 
-    def _recording_key(self, messages: list[ModelMessage]) -> str:
+    def _recording_key(self, messages: list[ModelMessage]) -> TapeQuestion:
         """A turn, with what the model was told after its prompt."""
         told = [str(part.content) for each in messages for part in each.parts if isinstance(part, UserPromptPart)]
-        return "\n".join([turn_key(self._question, messages), *told[1:]])
+        key = turn_key(self._question, messages)
+        return key._replace(text="\n".join([key.text, *told[1:]]))

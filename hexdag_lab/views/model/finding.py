@@ -22,11 +22,11 @@ from hexdag_lab.core.machine.proposals import answer_reviews
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.steps.record import StepEntry
 from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.core.runs.computation import TRY_NAMES
 from hexdag_lab.core.runs.plan import why_no_note
 from hexdag_lab.core.runs.run import NodeRecord, NodeState, Tried
 from hexdag_lab.core.votes.ballot import Choice
 from hexdag_lab.runtime.publish import run_view
-from hexdag_lab.runtime.publish.conversations.tries import TRY
 from hexdag_lab.runtime.publish.run_view import RunView
 from hexdag_lab.serialization.preview import parts_of
 
@@ -286,7 +286,7 @@ def _count_steps(view: RunView, spec: NodeSpec) -> tuple[int, int]:
     if not _has_conversation(spec) or view.state.queue is not None:
         return 0, 0
     entries = run_view.step_reader(view).passes(spec.name).entries(None)
-    tries = [entry for entry in entries if isinstance(entry, StepEntry) and entry.intent.name == TRY]
+    tries = [entry for entry in entries if isinstance(entry, StepEntry) and entry.intent.name in TRY_NAMES]
     return len(tries) if computes(view.state, spec) else 0, len(entries)
 
 

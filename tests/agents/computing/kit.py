@@ -25,7 +25,7 @@ def sales_of(*units):
 
 def python(code):
     """A try, as a model's answer."""
-    return ToolCall("python", {"code": code})
+    return ToolCall("run_python", {"code": code})
 
 
 def add_analyst(lab, serve, *answers, name="analyst", **options):

@@ -47,7 +47,7 @@ answer(sales)
 plt.show()"""
     analyst = add_analyst(lab, serve, python(code), "A chart.")
     assert isinstance(ask(lab).wait(60)["answer"]["chart"], hx.Picture)
-    assert latest(analyst.asked[1], "tool").startswith('<untrusted from="python">\nsay "a"\nb\n')
+    assert latest(analyst.asked[1], "tool").startswith('<untrusted from="run_python">\nsay "a"\nb\n')
     assert images_in(analyst.asked[1]) == 1
 
 

@@ -14,7 +14,7 @@ from typing import Any, Literal, NamedTuple
 from hexdag_lab.core.base import screens
 from hexdag_lab.core.base.safe_text import safe, safe_line, visible
 from hexdag_lab.core.base.wording import shortened
-from hexdag_lab.core.runs.computation import TryOutput
+from hexdag_lab.core.runs.computation import TRY_NAMES, TryOutput
 from hexdag_lab.core.runs.model_calls import NO_CALLS, CallTotals
 
 from .call_content import parsed
@@ -229,9 +229,9 @@ def _outline(value: Any, depth: int = 0) -> list[str]:
 
 
 def tried_code(turn: ConversationTurn) -> str:
-    """Return the code of a call of the tool `python`, which is read as code; empty for any other turn."""
+    """Return the code of a call of the tool `run_python`, which is read as code; empty for any other turn."""
     arguments = turn.arguments or {}
-    is_try = turn.role == "tool" and (turn.name == "python" or turn.output is not None) and list(arguments) == ["code"]
+    is_try = turn.role == "tool" and (turn.name in TRY_NAMES or turn.output is not None) and list(arguments) == ["code"]
     return arguments["code"] if is_try and isinstance(arguments["code"], str) else ""
 
 

@@ -11,8 +11,7 @@ from hexdag_lab.core.runs.computation import TryOutput
 from .conversation import ConversationTurn
 from .transcript import REPLAY_ENDS, REPLAYED
 
-TRY = "python"  #: the name of a try's step
-PRESENT_CODE = "present_code"  #: that of the step which runs the code that a node has already
+PRESENT_CODE = "present_code"  #: the name of the step which runs the code that a node has already
 
 
 def as_try(turn: ConversationTurn, number: int, record: Any) -> ConversationTurn:
