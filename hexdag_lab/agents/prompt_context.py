@@ -280,7 +280,7 @@ def node_line(state: RunState, name: str) -> str:
     line += f" ({rec.items.summary})" if rec.items.total is not None else ""
     line += f" <- {_names(ups)}" if ups else ""
     line += f" -> {_names(downs)}" if downs else ""
-    if entry.spec.answer is not None:
+    if entry.spec.answer_code:
         line += f" ({ANSWERED_TASK if is_task(entry.spec) else ANSWERED_NODE})"
     return line
 

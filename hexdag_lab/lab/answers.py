@@ -61,7 +61,7 @@ def view_with_conversation(connection: Connection, view: RunView, name: str) -> 
 def refusal_to_debug(spec: NodeSpec) -> Refused:
     """Return why the debugger does not run a node whose agent computes."""
     name = spec.name
-    if spec.answer is None:
+    if not spec.answer_code:
         fix = f"print(run.conversation({name!r})) shows what {spec.agent} has tried"
         return Refused(f"{name} is a task for {spec.agent}, and has no function to debug", rule="task", fix=fix)
     fix = f"read run.source({name!r}); if you trust it, paste it into a cell, and call it with run.inputs({name!r})"

@@ -1702,8 +1702,8 @@ class Run:
             the node with a function, it is that function, with its imports and helpers.
         """
         spec = self.dag.nodes.get(node_name(node))
-        if spec is not None and spec.answer is not None:
-            return spec.answer.source
+        if spec is not None and spec.answer_code:
+            return spec.answer_code
         if spec is not None and (task := task_of(spec)):
             return f"hx.task({task.agent!r}, {masked_words(task.text)!r}, title={task.title!r})\n"
         text = source_change.source_of(spec, self._connection.shipping) if spec is not None else ""

@@ -10,6 +10,8 @@ debugger, can run it. Only `worker.sandbox.answers` does.
     spec.answer is None           the agent is asked
     spec.answer.is_for(…)         the code runs, and no model is asked
     otherwise                     the question or the notes have changed: the agent is asked again, and sees its code
+
+An answer in words alone has no code, and its words are its result. If such a node has to run, its agent is asked.
 """
 
 from __future__ import annotations
@@ -54,6 +56,7 @@ class CodeAnswer:
 
     Attributes:
         source: Defines a function with the node's name, and the imports, helpers and constants that it uses.
+            Empty if the agent has answered in words alone.
         words: What the agent has said after it had seen the result.
         question: The digest of the question that it answers; see `core.machine.answers.question_digest`.
         notes: The digest of the notes that the agent had read.

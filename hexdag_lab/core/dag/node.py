@@ -211,6 +211,13 @@ class NodeSpec:
         kept = {param: name for param, name in old.inputs.items() if self._is_open or param in self.wiring.names}
         return self.but(inputs=kept) if kept else self
 
+    @property
+    def answer_code(self) -> str:
+        """The code with which its agent has answered; empty if there is no answer, or only one in words.
+
+        :meta private:"""
+        return "" if self.answer is None else self.answer.source
+
     def with_answer(self, answer: CodeAnswer | None) -> NodeSpec:
         """This spec with another answer. With None, it is as its author has written it.
 

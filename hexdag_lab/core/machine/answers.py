@@ -30,6 +30,11 @@ def computes(state: RunState, spec: NodeSpec) -> bool:
 
 def standing_answer(state: RunState, name: str) -> CodeAnswer | None:
     """Return the answer whose code runs for a node; None if its agent has to be asked."""
+    return fitting_answer(state, name) if state.dag.nodes[name].answer_code else None
+
+
+def fitting_answer(state: RunState, name: str) -> CodeAnswer | None:
+    """Return a node's answer, with or without code, if it is for the present question and notes."""
     entry = state.dag.entries[name]
     answer = entry.spec.answer
     if answer is None or not answer.is_for(question_digest(entry), state.nodes[name].notes.texts):
@@ -165,7 +170,7 @@ def _sent_back_for_earlier_inputs(state: RunState, name: str) -> tuple[SentBack,
         is_unsettled = proposal.changeset.nodes[name].old == entry.spec.digest  # no answer has passed since
         earlier_marks = {param: fence or digest for param, (digest, fence) in answer.inputs.items()}
         if objections and is_unsettled and earlier_marks != marks:
-            found.append(SentBack(answer.source, objections))
+            found.append(SentBack(answer.source or answer.words, objections))
     return tuple(found[-MAX_ANSWERS:])
 
 
@@ -182,7 +187,7 @@ def answers_above(state: RunState, name: str) -> tuple[AnswerAbove, ...]:
     found = []
     for wire in state.dag.entries[name].wires:
         answer = state.dag.nodes[wire.up].answer
-        if wire.param is not None and answer is not None:
+        if wire.param is not None and answer is not None and answer.source:  # words alone are the result
             is_stale = bool(why_words_are_stale(state, wire.up))
             found.append(AnswerAbove(wire.up, answer.source, answer.words, is_stale))
     return tuple(found)

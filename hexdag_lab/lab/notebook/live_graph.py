@@ -584,7 +584,7 @@ class LiveGraph(FollowingRun):
         state = self.feed.state
         in_place = self._inputs.changed if self._inputs else ()  # like a changed constant, this only marks results
         inputs = readers(state.dag, state.inputs, found.change)
-        answered = (node for node in inputs if state.dag.nodes[node].answer is not None)  # these call no model
+        answered = (node for node in inputs if state.dag.nodes[node].answer_code)  # these call no model
         runnable = {*self.defined, *answered}
         inputs_changed = {node for node, name in inputs.items() if node in runnable and name not in in_place}
         wanted = self._wanted | inputs_changed

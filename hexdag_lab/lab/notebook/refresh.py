@@ -141,7 +141,7 @@ def _guard(state: RunState, dag: Dag, name: str, rec: NodeRecord, edited: bool) 
     """Return why only a person may run a node again; "" if the notebook may."""
     if is_set_by_hand(rec) and not edited:
         return f"set by {rec.set_by}"
-    runs_answer = dag.nodes[name].answer is not None and not edited  # that code cannot call the agent's tools
+    runs_answer = dag.nodes[name].answer_code and not edited  # that code cannot call the agent's tools
     if name in state.steps.actors and not runs_answer:
         return "it has called an action"
     return "effects=True" if dag.nodes[name].effects and rec.started else ""

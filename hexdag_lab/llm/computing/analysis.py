@@ -53,6 +53,7 @@ from .tries import TriedFunction, Tries
 MAX_ACTION = 400  #: characters of the line about one action
 MAX_QUOTED = 80  #: characters of a reply in an error
 CALLS_TO_DEFINE = 2  #: one for the try, and one for the words
+NO_CODE = TriedFunction(source="", outcome="", pictures=(), tried=None)
 
 
 class Analysis:
@@ -91,9 +92,10 @@ class Analysis:
                 warn_user(text)
 
     async def run(self) -> Any:
-        """Ask the model. Return only if it has no function: its words are then the node's result."""
+        """Ask the model. Return only if it repeats the words without code that have passed: they are the result."""
         ctx, pictures = self._ctx, self._pictures
-        if (answer := self._computation.answer) is not None:  # new words are written for what the code returns now
+        answer = self._computation.answer
+        if answer is not None and answer.source:  # new words are written for what the code returns now
             self._present = await asyncio.to_thread(self._tries.call_present_code, answer.source)
             pictures = (*self._present.pictures, *pictures)
         spending = ctx.task.spending or Spending()
@@ -137,7 +139,8 @@ class Analysis:
         if self._inputs:
             parts.append(framed_whole(self._inputs_text, "inputs"))
         parts += prompts.answers_above_text(task.answers_above)
-        if (answer := self._computation.answer) is not None and (present := self._present) is not None:
+        if (answer := self._computation.answer) is not None:
+            present = self._present or NO_CODE
             parts += prompts.present_answer_text(answer, present.outcome, works=present.tried is not None)
         parts += map(prompts.sent_back_text, self._computation.sent_back)
         kind = return_type(self._ctx)
@@ -152,7 +155,11 @@ class Analysis:
     async def review(self, reply: str, calls: AnswerCalls, allowance: CallsLeft) -> str:
         """Return what the model is told after a reply; empty if those words are the result."""
         if (definition := self._standing_definition()) is None:
-            return self._ask_for_function(allowance)
+            if reminder := self._ask_for_function(allowance):
+                return reminder
+            if self._has_passed(reply):  # a proposal would change nothing
+                return ""
+            definition = self._tries.without_code(self._as_result(reply))
         if allowance.left and (news := self._news_of_failure()):
             return f"{news} {prompts.REPLY_AGAIN}"
         calls.warn_of_failed_tools()
@@ -192,11 +199,19 @@ class Analysis:
         form = "" if return_type(self._ctx) in (Any, str) else prompts.AS_JSON
         return prompts.NO_FUNCTION.format(first_line=self._tries.first_line, form=form)
 
+    def _has_passed(self, words: str) -> bool:
+        """Whether the node has these very words as its answer, for the same question, notes and inputs."""
+        computation = self._computation
+        answer = computation.answer
+        if answer is None or answer.words != words.strip():
+            return False
+        return answer.is_for(computation.question, self._reader.notes) and answer.has_inputs(computation.inputs)
+
     def _as_result(self, words: str) -> Any:
         """Return the words of a model that has defined no function, as a value of the node's return type."""
         kind = return_type(self._ctx)
         if kind in (Any, object, str):
-            return words
+            return words.strip()
         with suppress(PydanticUserError):  # such as a table, which has no form in words
             adapter = TypeAdapter(kind)
             with suppress(ValidationError):
@@ -218,7 +233,8 @@ class Analysis:
         proposal = ctx.propose_answer(self._answer(definition, words, calls), definition.tried, title)
         decision = ctx.wait_for(proposal)
         if objections := self._computation.objections.get(proposal.id):
-            return prompts.SENT_BACK.format(objections=framed_whole(objections, "voters"))
+            sent_back = prompts.SENT_BACK if definition.source else prompts.WORDS_SENT_BACK
+            return sent_back.format(objections=framed_whole(objections, "voters"))
         if self._reader.look_ahead():  # a note has overtaken the vote, and comes with the next request
             return ANSWER_AGAIN
         raise NoRetry(SchemaError(f"its answer was not accepted: {proposal.id} is {decision}"))

@@ -51,6 +51,9 @@ PRESENT_CODE_FAILS = "Your present code fails on these inputs. Define a working 
 SENT_BACK = """Your answer was sent back:
 {objections}
 Correct the function, or explain why it is right. Then reply again, with words that stand alone."""
+WORDS_SENT_BACK = """Your answer was sent back:
+{objections}
+Define the function, or correct your words, or explain why they are right. Reply with words that stand alone."""
 LAST_CALL = "You have no calls of tools left. Reply in words now."
 
 
@@ -65,15 +68,16 @@ def answers_above_text(answers: Iterable[AnswerAbove]) -> list[str]:
 
 def sent_back_text(answer: SentBack) -> str:
     code, objections = framed_whole(answer.source, "you"), framed_whole(answer.objections, "voters")
-    return f"For earlier data, you have answered with this code:\n{code}\nIt was sent back:\n{objections}"
+    return f"For earlier data, you have answered with this:\n{code}\nIt was sent back:\n{objections}"
 
 
 def present_answer_text(answer: CodeAnswer, outcome: str, *, works: bool) -> list[str]:
     """Return the parts of a prompt for an agent that is asked again. `outcome` is what its code gives now."""
-    parts = [
-        f"You have answered this step before, with the words:\n{framed_whole(answer.words, 'you')}",
-        f"The present code:\n{framed_whole(answer.source, 'you')}\n{outcome}",
-    ]
+    parts = [f"You have answered this step before, with the words:\n{framed_whole(answer.words, 'you')}"]
+    if answer.source:
+        parts.append(f"The present code:\n{framed_whole(answer.source, 'you')}\n{outcome}")
+    else:
+        parts.append("They were not computed, and the inputs may have changed since.")
     if works:
         parts.append("If that code should stay, ignore the request to define a function, and reply in words alone.")
     if answer.actions:

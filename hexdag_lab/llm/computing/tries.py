@@ -26,6 +26,7 @@ from hexdag_lab.core.dag.code.proposed_text.answer_function import (
     tries_to_define,
 )
 from hexdag_lab.core.runs.computation import TRY_TOOL, Computation, TryOutput
+from hexdag_lab.core.runs.files import NO_FILES
 from hexdag_lab.core.runs.run import NodeState, Tried
 from hexdag_lab.llm.working.tool_results import LabResult
 from hexdag_lab.serialization import stored, values
@@ -101,8 +102,13 @@ class Tries:
         """Run the code that the node has already. This is a step too."""
         return _definition_of(self._take_step("present_code", self._call, source))
 
+    def without_code(self, value: Any) -> TriedFunction:
+        """Store the value of an answer in words alone, which then stands in for a function."""
+        outcome = CodeOutcome(printed="", plots=(), value=value, error="", trace="", seconds=0.0, files=NO_FILES)
+        return TriedFunction(source="", outcome="", pictures=(), tried=self._stored(outcome))
+
     def reads_no_input(self, definition: TriedFunction) -> bool:
-        if definition.tried is None or not self._variables:
+        if definition.tried is None or not definition.source or not self._variables:
             return False
         return not reads_any(definition.source, self._ctx.node, self._variables)
 

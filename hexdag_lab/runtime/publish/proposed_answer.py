@@ -42,7 +42,7 @@ class ProposedAnswer:
         inputs: The description of the inputs that the agent has got; empty if they are hidden.
         above: The code and the words of the answers whose results it gets; empty if anything is hidden.
         words: What the agent has said about the result.
-        source: The whole code.
+        source: The whole code; empty if the agent has answered in words alone, which are then the result.
         number: 1, plus one for each answer that was sent back before it.
         is_sandboxed: False if the owner has given the agent `sandbox=False`.
         other_tools: The agent's own tools that it has called. New data does not call them again.

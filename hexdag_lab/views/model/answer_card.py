@@ -70,6 +70,9 @@ def _answer_before(state: RunState, proposal: Proposal) -> tuple[str, CodeAnswer
 
 def _marked_code(before: CodeAnswer, answer: CodeAnswer) -> list[str]:
     """Return all lines of the code as one hunk of a diff. A voter has to judge all of it, and not only its changes."""
+    if not answer.source:
+        return []
+    before = before if before.source else answer
     old, new = (python_lines(masked_code(each.source).rstrip()) for each in (before, answer))
     lines = [f"@@ -1,{len(old)} +1,{len(new)} @@"]
     for change, old_start, old_end, new_start, new_end in SequenceMatcher(None, old, new).get_opcodes():

@@ -135,7 +135,7 @@ def finding_of(view: RunView, node: str) -> NodeFinding:
     if answer is not None and answer.stale:
         finding["stale_words"] = _stale_words(view, finding, answer.stale, approved)
     finding["byline"] = _byline(view, finding, answer.stale if answer else "")
-    is_computed = spec.answer is not None and not spec.answer.reads_no_input and not rec.set_by
+    is_computed = spec.answer is not None and spec.answer_code and not spec.answer.reads_no_input and not rec.set_by
     if is_computed and not cause and not finding["stale_words"]:
         finding["byline"][-1] += " · on the present data"
     return finding
@@ -159,6 +159,8 @@ def proposed_finding(view: RunView, proposal: str) -> NodeFinding:
     if earlier is not None and result and (earlier_result := _tried_result(view, earlier)):
         result = compare_results(result, earlier_result).parts
     finding["result"] = result or [remark(HIDDEN if answer.is_hidden else NO_RESULT)]
+    if not answer.code and not answer.is_hidden:  # the words are the result
+        finding["result"] = []
     _add_reviews(finding, view, record)
     outcome = f" · {record.state.value.lower()}" if record.terminal else " · not approved yet"
     finding["byline"] = ["Proposed by ", finding["agent"], outcome]

@@ -127,7 +127,7 @@ def test_without_a_function_the_words_are_the_result_after_one_reminder(lab, ser
     analyst = add_analyst(lab, serve, python("1 / 0"), "Many.", "Really many.")
     run = ask(lab)
     assert run.wait(60)["answer"] == "Really many."
-    assert (answer_of(run), len(analyst.asked)) == (None, 3)
+    assert (answer_of(run).source, len(analyst.asked)) == ("", 3)
 
 
 def test_a_model_without_calls_left_is_not_reminded(lab, serve):

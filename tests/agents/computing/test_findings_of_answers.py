@@ -121,15 +121,18 @@ def test_code_that_fails_on_new_data_offers_a_note_that_repairs_it(lab, serve):
 
 
 @pytest.mark.parametrize(
-    ("answers", "mark", "remark"),
-    [((python(SUMS), WORDS), "not reviewed", NOT_REVIEWED), (("Many.", "Many."), "not computed", NOT_COMPUTED)],
+    ("answers", "mark", "remarks"),
+    [
+        ((python(SUMS), WORDS), "not reviewed", [NOT_REVIEWED]),
+        (("Many.", "Many."), "not computed", [NOT_COMPUTED, NOT_REVIEWED]),
+    ],
 )
-def test_an_answer_without_a_review_or_without_code_says_so(lab, serve, answers, mark, remark):
+def test_an_answer_without_a_review_or_without_code_says_so(lab, serve, answers, mark, remarks):
     add_analyst(lab, serve, *answers)
 
     found = finding(start(lab))
 
-    assert (found["mark"], found["remarks"], found["is_checked"]) == (mark, [remark], False)
+    assert (found["mark"], found["remarks"], found["is_checked"]) == (mark, remarks, False)
 
 
 def test_a_task_at_work_has_its_latest_step_and_the_next_waits_for_it(lab, serve):

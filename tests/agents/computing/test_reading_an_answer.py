@@ -135,7 +135,7 @@ def test_words_alone_are_not_computed(lab, serve):
     run = start(lab)
     run.wait(120)
 
-    assert panel_of(run)["remarks"] == [NOT_COMPUTED]
+    assert panel_of(run)["remarks"] == [NOT_COMPUTED, NOT_REVIEWED]
 
 
 @pytest.mark.parametrize(("end", "mark"), [("?", ""), (" and the south?", "…")])

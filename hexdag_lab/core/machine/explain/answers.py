@@ -14,7 +14,7 @@ from hexdag_lab.core.dag.code.secrets import masked_code
 from hexdag_lab.core.dag.dag import Dag, Entry
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.machine.answers import computes, question_digest, why_words_are_stale
-from hexdag_lab.core.machine.proposals.answer_reviews import approvers_of, review_of
+from hexdag_lab.core.machine.proposals.answer_reviews import answer_in, approvers_of, review_of
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.runs.inputs import names_no_input, shared_inputs, taken_by_parameter
@@ -60,7 +60,7 @@ def answer_of_node(state: RunState, name: str) -> ShownAnswer | None:
     spec, rec = state.dag.nodes.get(name), state.nodes.get(name)
     if spec is None or rec is None or not computes(state, spec):
         return None
-    if spec.answer is None:
+    if spec.answer is None:  # up to release 0.11, words without code became the result at once
         is_words_alone = rec.state is NodeState.SUCCEEDED and not rec.set_by
         return ShownAnswer(name, safe(question_of(spec)), remarks=(NOT_COMPUTED,)) if is_words_alone else None
     shown = _shown(state.dag, spec, spec.answer)
@@ -68,6 +68,8 @@ def answer_of_node(state: RunState, name: str) -> ShownAnswer | None:
     if approvers_of(state, name) == ():
         remarks.append(NOT_REVIEWED)
     if rec.state is not NodeState.SUCCEEDED:  # words without their result would mislead, and nothing can be explained
+        return shown._replace(words="", remarks=tuple(remarks))
+    if not spec.answer_code:  # its words are its result, which is shown anyway
         return shown._replace(words="", remarks=tuple(remarks))
     return shown._replace(stale=why_words_are_stale(state, name), remarks=tuple(remarks))
 
@@ -81,6 +83,8 @@ def _shown(dag: Dag, spec: NodeSpec, answer: CodeAnswer) -> ShownAnswer:
 
 
 def _doubts(answer: CodeAnswer) -> list[str]:
+    if not answer.source:
+        return [NOT_COMPUTED]
     doubts = []
     if answer.sandbox is None:
         doubts.append("Its code runs without a sandbox, because its agent has sandbox=False.")
@@ -104,6 +108,8 @@ def describe_effect(proposal: Proposal) -> str:
     """Say what a yes to an answer does. Its effect lists the node as restarted, but no model is asked again."""
     below = [name for name in proposal.effect.rerun if name != proposal.node] if proposal.effect else []
     text = f"{proposal.node} gets this code, which runs on new data without a model"
+    if not answer_in(proposal).source:
+        text = f"{proposal.node} gets these words as its result, and new data needs a new answer"
     return f"{text}; {listed(below, most=MAX_NAMED)} will run again" if below else text
 
 
@@ -145,7 +151,8 @@ def exported_answer(
     The last of its `spec.source.definitions` is the text for a file or a cell. The keywords are those of
     `as_function`, and `inputs` are the run's."""
     entry = dag.entries[name]
-    if entry.spec.answer is None or entry.spec.answer.question != question_digest(entry):
+    answer = entry.spec.answer
+    if answer is None or not answer.source or answer.question != question_digest(entry):
         return None
     shared = {key: key for key in shared_inputs(dag, inputs)}
     run_inputs = shared if names_no_input(entry) else taken_by_parameter(entry, inputs)

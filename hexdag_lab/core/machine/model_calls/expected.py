@@ -47,7 +47,7 @@ def expected_calls(state: RunState, proposal: Proposal) -> ExpectedCalls | None:
         own = state.nodes.get(name)
         spec = proposal.changeset.new_specs.get(name) or state.dag.nodes.get(name)
         asks_again = name in proposal.changeset.nodes or name in proposal.changeset.notes
-        if spec is not None and spec.answer is not None and (proposal.is_answer or not asks_again):
+        if spec is not None and (proposal.is_answer or (spec.answer_code and not asks_again)):
             continue  # its code runs without a model
         if own is not None and _has_run(own):
             samples = [own]

@@ -16,7 +16,7 @@ from hexdag_lab.core.dag.conflict import Conflict
 from hexdag_lab.core.machine import effects as ef
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
-from hexdag_lab.core.machine.answers import input_marks, standing_answer
+from hexdag_lab.core.machine.answers import fitting_answer, input_marks
 from hexdag_lab.core.machine.budget.item_costs import expected_cost
 from hexdag_lab.core.machine.evolve import evolve, replayed
 from hexdag_lab.core.machine.execution.attempts import task_of
@@ -170,7 +170,7 @@ def _results(then: RunState, trial: Trial, sampled: bool = False) -> list[ev.Nod
             assert tried.result is not None
             made = Made(then.run, name, then.version, tried.seconds, tried.result, tried.preview)
             why = f"tried by {trial.by} before the vote"
-            if then.dag.nodes[name].answer is not None:
+            if then.dag.nodes[name].answer_code:
                 why = "keeps the result that its code gave before the vote"
             event = ev.NodeReused(then.seq + 1, then.at, name, then.version, made, why, tried.files, tried.output)
             found.append(event)
@@ -344,7 +344,7 @@ def reuse_trial_results(step: Step, id_: str) -> None:
     trial = step.state.trials.get(id_)
     for event in () if trial is None or trial.is_outdated else _results(step.state, trial):
         has_notes = bool(step.state.nodes[event.node].notes.given)  # one may have come since the trial
-        if has_notes and standing_answer(step.state, event.node) is None:
+        if has_notes and fitting_answer(step.state, event.node) is None:
             return
         fields = {name: getattr(event, name) for name in ("node", "version", "made", "why", "files", "output")}
         step.emit(ev.NodeReused, **fields)
