@@ -2,30 +2,34 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterable
 from typing import Any
 
-from hexdag_lab.core.base.errors import HexdagError, Refused, StaleWarning
+from hexdag_lab.core.base.errors import HexdagError, Refused
 from hexdag_lab.core.dag.answer import NEW_WORDS
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.machine.answers import computes, why_words_are_stale
 from hexdag_lab.core.machine.evolve import replayed
 from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import ProposalState
 from hexdag_lab.core.runs.run import is_set_by_hand
 from hexdag_lab.runtime.publish.run_view import RunView
 
 from . import runs
 from .connection.connection import Connection
 from .kernel import run_variable
-from .results import warn_each_time
+from .notes import with_note
+from .proposal import submit
+from .results import awaited_result
 
 
 def words_of(state: RunState, name: str, result: Any) -> str:
-    """Return the words with which an agent has answered a node that has this result. Warn if they do not fit it."""
+    """Return the words with which an agent has answered a node that has this result. Old ones say that they are."""
     spec = state.dag.nodes[name]
     if spec.answer is not None:
-        if why := why_words_are_stale(state, name):
-            warn_each_time(StaleWarning(f"the words of {name} were written for {why}; {_how_to_renew(state, name)}"))
+        if cause := why_words_are_stale(state, name):
+            return f"These words were written for {cause}, and may not fit the present result.\n\n{spec.answer.words}"
         return spec.answer.words
     if spec.agent is not None and isinstance(result, str):
         return result
@@ -34,11 +38,27 @@ def words_of(state: RunState, name: str, result: Any) -> str:
     raise Refused(f"no agent has answered {name} in words", rule="no-answer", fix=fix)
 
 
-def _how_to_renew(state: RunState, name: str) -> str:
-    run = run_variable(state.run)
+def renew_words(connection: Connection, run_id: str, name: str, timeout: float | None) -> None:
+    """Wait for a node. If its words are old, send the note that asks for new ones, and wait for those."""
+    give_up = None if timeout is None else time.monotonic() + timeout
+
+    def seconds_left() -> float | None:
+        return None if give_up is None else max(0.0, give_up - time.monotonic())
+
+    awaited_result(connection, run_id, name, seconds_left())
+    connection.keep_results_of(run_id)  # only a stored input has the digest that tells whether it is equal
+    state = connection.feed(run_id).state
+    if not why_words_are_stale(state, name):
+        return
+    run = run_variable(run_id)
     if is_set_by_hand(state.nodes[name]):  # such a node takes no note
-        return f"its result was set by hand, and {run}.rerun({name!r}) computes it again"
-    return f"to ask for new words, call {run}.steer({name!r}, {NEW_WORDS!r})"
+        fix = f"{run}.rerun({name!r}) computes it again"
+        raise Refused(f"the result of {name} was set by hand, so its agent cannot explain it", rule="note", fix=fix)
+    note = submit(connection, run_id, with_note(state.dag, name, NEW_WORDS), by=None, reason=NEW_WORDS)
+    if (outcome := note.wait(seconds_left())) is not ProposalState.APPLIED:
+        fix = f"{run}.proposal({note.id!r}) says why; without fresh=True you get the old words"
+        raise Refused(f"the note that asks {name} for new words is {outcome.value.lower()}", rule="note", fix=fix)
+    awaited_result(connection, run_id, name, seconds_left())
 
 
 def view_with_conversation(connection: Connection, view: RunView, name: str) -> RunView:

@@ -446,27 +446,32 @@ class Run:
         warn_of_outdated(view, [node])
         return value
 
-    def explanation(self, node: NodeRef) -> str:
+    def explanation(self, node: NodeRef, *, fresh: bool = False, timeout: float | None = None) -> str:
         """Return the words with which an agent that computes has answered a node.
 
         New data runs only the answer's code. So if the words were written for other inputs, other code or another
-        result, a `StaleWarning` says so, and how to get new ones. In a cell of a followed notebook, this waits for the
-        node.
+        result, they begin with a sentence that says so. In a cell of a followed notebook, this waits for the node.
 
         Args:
             node: The node's name or function.
+            fresh: Wait for the node. If its words are old, ask its agent for new ones, and wait for those.
+            timeout: With `fresh`, the maximum number of seconds to wait.
 
         Returns:
             The words. If an agent has answered in words alone, they are also the node's result.
 
         Raises:
             NotFinished: If the node has no result.
-            Refused: If no agent has answered the node in words.
+            Refused: If no agent has answered the node in words, or the request for new ones is turned down.
+            TimeoutError: After `timeout` seconds.
             UnknownNode: If there is no such node.
 
         Example:
             >>> print(run.explanation("answer"))
         """
+        if fresh:
+            note_api.wait_for_plan(self.feed, node_name(node))
+            answer_api.renew_words(self._connection, self.id, self._known(node), timeout)
         name = self._known(node)
         result = self.result(name)
         self._connection.keep_results_of(self.id)  # only a stored input has the digest that tells whether it is equal

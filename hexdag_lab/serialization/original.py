@@ -28,10 +28,11 @@ class Original(NamedTuple):
     data: bytes
     buffers: tuple[Any, ...] = ()
     layouts: tuple[Layout, ...] = ()
+    unordered: str = ""  #: as in `ValueRef`; only plain data has it, and that has no buffers
 
     def __reduce__(self) -> tuple[Any, ...]:  # Dask's scheduler uses an older pickle protocol, without buffers
         if not self.buffers:
-            return Original, (self.codec, self.data)
+            return Original, (self.codec, self.data, (), (), self.unordered)
         from .memory import bytes_of
 
         return Original, (self.codec, self.data, tuple(map(bytes_of, self.buffers)), self.layouts)
@@ -64,7 +65,8 @@ class Original(NamedTuple):
     def kept(self) -> ValueRef:
         """The value in encoded form, as from `values.encode`."""
         if not self.buffers:
-            return values.kept(self.codec, self.data)
+            reference = values.kept(self.codec, self.data)
+            return reference._replace(unordered=self.unordered) if self.unordered else reference
         return values.encode(self.as_written())
 
     def apart(self) -> Original:
@@ -113,12 +115,12 @@ def original(value: Any) -> Original | UncopiedValue:
 
 def plain_original(value: Any) -> Original | UncopiedValue:
     """Like `original`, but as plain data if possible. Unlike a pickle, that has the same digest for equal values."""
-    from . import plain  # loads numpy, which is slow
+    from . import plain, row_order  # these load numpy, which is slow
 
     if (data := values.as_json(value)) is not None:
-        return Original("json", data)
+        return Original("json", data, unordered=row_order.unordered_digest(value))
     try:
-        return Original("plain", plain.dumps(value))
+        return Original("plain", plain.dumps(value), unordered=row_order.unordered_digest(value))
     except plain.NotPlain:
         return original(value)
 

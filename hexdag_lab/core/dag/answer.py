@@ -73,6 +73,7 @@ class CodeAnswer:
         approved_by: In a fork, who has approved it in that run.
         is_private: Whether it was given under `Lab(previews=False)`. Screens then hide its words too.
         note_texts: The notes that the agent had read, without keys. They go with its code when that leaves the lab.
+        rows_digest: Identifies the rows of that result in any order, with the files that they were made of.
     """
 
     source: str
@@ -92,6 +93,7 @@ class CodeAnswer:
     approved_by: tuple[str, ...] | None = None
     is_private: bool = False
     note_texts: tuple[str, ...] = field(default=(), kw_only=True)
+    rows_digest: str = field(default="", kw_only=True)
 
     def is_for(self, question: str, notes: Iterable[str]) -> bool:
         """Whether it answers the question with this digest, and follows these notes."""

@@ -12,7 +12,7 @@ from hexdag_lab.core.dag.dag import Dag, Entry
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.tasks import TITLE, is_task
 from hexdag_lab.core.dag.wiring import MANY
-from hexdag_lab.core.runs.computation import TRY_SECONDS, AnswerAbove, Computation, SentBack
+from hexdag_lab.core.runs.computation import TRY_SECONDS, AnswerAbove, Computation, SentBack, rows_digest
 from hexdag_lab.core.runs.inputs import names_no_input, shared_inputs, taken_by_parameter
 from hexdag_lab.core.runs.sandbox import Sandbox
 
@@ -67,8 +67,21 @@ def input_marks(state: RunState, name: str) -> FrozenDict[InputMark]:
     for param, up in upstreams_for(entry).items():
         upstream = state.nodes[up]
         if upstream.result is not None:
-            marks[param] = InputMark(upstream.result.sha256, upstream.fence)
+            marks[param] = InputMark(result_digest(state, up), upstream.fence)
     return FrozenDict(marks)
+
+
+def result_digest(state: RunState, name: str) -> str:
+    """Identify a node's result. With the same inputs and files, an answer's rows in another order are the same."""
+    entry, record = state.dag.entries[name], state.nodes[name]
+    answer, result = entry.spec.answer, record.result
+    assert result is not None
+    if answer is None or answer.result_digest == result.sha256 or answer.is_edited:
+        return result.sha256
+    has_same_rows = answer.rows_digest and answer.rows_digest == rows_digest(result, record.files)
+    if has_same_rows and _with_digests(state, entry, answer).has_inputs(input_marks(state, name)):
+        return answer.result_digest
+    return result.sha256
 
 
 def run_inputs_for(state: RunState, name: str) -> dict[str, str]:
@@ -132,7 +145,7 @@ def why_words_are_stale(state: RunState, name: str) -> str:
         return "an earlier question"
     if not _with_digests(state, state.dag.entries[name], answer).has_inputs(input_marks(state, name)):
         return "earlier data"
-    if result is not None and result.sha256 != answer.result_digest:
+    if result is not None and result_digest(state, name) != answer.result_digest:
         return "an earlier result"
     return ""
 

@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+from hashlib import sha256
 from typing import NamedTuple, TypedDict
 
+from hexdag_lab.core.base.canon import canonical
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.answer import CodeAnswer, InputMark
 
+from .files import Files
 from .sandbox import Sandbox
+from .value import ValueRef
 
 RUNS_ANSWER = "answer"  #: as `Task.runs`: the code of the node's answer runs in place of its agent
 TRY_TOOL = "run_python"  #: the tool with which a model tries code, and the name of that step
@@ -15,6 +19,15 @@ TRY_TOOL = "run_python"  #: the tool with which a model tries code, and the name
 OLD_TRY_TOOL = "python"
 TRY_NAMES = (TRY_TOOL, OLD_TRY_TOOL)
 TRY_SECONDS = 120.0  #: for each run of an agent's code, unless its node has a `timeout=`
+
+
+def rows_digest(result: ValueRef, files: Files | None) -> str:
+    """Identify a result's rows in any order, and the files that they were made of; empty if it has no rows."""
+    if not result.unordered:
+        return ""
+    stamps = () if files is None else files.stamps
+    contents = tuple((stamp.path, stamp.digest) for stamp in stamps)
+    return sha256(canonical((result.unordered, contents))).hexdigest()
 
 
 class TryOutput(TypedDict):

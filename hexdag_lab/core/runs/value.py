@@ -21,6 +21,7 @@ class ValueRef(NamedTuple):
     parts    of a value that is stored as several blobs: their names. `sha256` then identifies it, but names no blob.
              Of a poll: see `core.machine.queues.listing`
     fields   of a pickle in a queue, or of a tool: what readers are shown of it, see `serialization.shown_fields`
+    unordered  of an answer's result: a digest that ignores the order of its rows, see `serialization.row_order`
     """
 
     codec: str
@@ -32,6 +33,7 @@ class ValueRef(NamedTuple):
     metrics: bytes = b""
     parts: tuple[str, ...] = ()
     fields: bytes = b""
+    unordered: str = ""
 
     @property
     def blobs(self) -> tuple[str, ...]:

@@ -29,7 +29,7 @@ class AnsweringRun(Protocol):
 
     def result(self, name: str, /) -> Any: ...
 
-    def explanation(self, node: str, /) -> str: ...
+    def explanation(self, node: str, /, *, fresh: bool, timeout: float | None) -> str: ...
 
 
 class AskedQuestion(Node[..., Any]):
@@ -62,14 +62,15 @@ class AskedQuestion(Node[..., Any]):
         awaited_result(connection, run_id, self.name, timeout)
         return self._run.result(self.name)
 
-    def explanation(self, timeout: float | None = None) -> str:
-        """Wait for the answer, and return its words. A `StaleWarning` says if they were written for earlier data.
+    def explanation(self, timeout: float | None = None, *, fresh: bool = False) -> str:
+        """Wait for the answer, and return its words. If they were written for earlier data, they begin by saying so.
 
         Args:
-            timeout: The maximum number of seconds to wait.
+            timeout: The maximum number of seconds to wait for the result, and again for new words.
+            fresh: If the words are old, ask the agent for new ones, and wait for those.
         """
         self.result(timeout)
-        return self._run.explanation(self.name)
+        return self._run.explanation(self.name, fresh=fresh, timeout=timeout)
 
     def __call__(self, *args: Any, **kwargs: Any) -> NoReturn:
         fix = f"use {self.name}.result(); for other data, run its cell again, or press Take the code"

@@ -28,7 +28,7 @@ from hexdag_lab.core.dag.answer import CodeAnswer, notes_digest, steer_call, tex
 from hexdag_lab.core.dag.code.proposed_text.answer_function import python_name
 from hexdag_lab.core.dag.tasks import TEXT, TITLE, do_task
 from hexdag_lab.core.runs.attempt import Spending
-from hexdag_lab.core.runs.computation import OLD_TRY_TOOL, TRY_TOOL
+from hexdag_lab.core.runs.computation import OLD_TRY_TOOL, TRY_TOOL, rows_digest
 from hexdag_lab.core.runs.inputs import names_no_input
 from hexdag_lab.core.runs.sandbox import arguments_of
 from hexdag_lab.llm.asking import goal_text
@@ -263,6 +263,7 @@ class Analysis:
             actions=tuple(dict.fromkeys(actions)),
             reads_no_input=self._tries.reads_no_input(definition),
             note_texts=tuple(map(masked_words, self._reader.notes)),
+            rows_digest=rows_digest(definition.tried.result, definition.tried.files),
         )
 
 

@@ -93,7 +93,8 @@ def finding_line(view: RunView, node: str) -> FindingLine:
     elif is_hidden(state, node):
         text = HIDDEN
     else:
-        text = _without_markup((answer and answer.words) or _describe_result(view, node))
+        words = "" if answer is None or answer.stale else answer.words  # old words may contradict the result
+        text = _without_markup(words or _describe_result(view, node))
     line["text"] = clean(masked_words(text), MAX_LINE)
     if line["state"] == "done":
         line["mark"] = _mark(state, node, answer)
@@ -343,12 +344,21 @@ def _stale_words(view: RunView, finding: NodeFinding, cause: str, approved: Prop
     is_same = answer is not None and result is not None and answer.result_digest == result.sha256
     earlier = [] if approved is None or is_same or finding["is_hidden"] else _tried_result(view, approved)
     change = compare_results(finding["result"], earlier).summary if earlier else ""
+    if is_same and _has_run_again(view, node):
+        change = "The result is the same."
     return {
         "headline": f"Written for {cause}.",
-        "change": "The result is the same." if is_same else change,
+        "change": change,
         "earlier": earlier,
         "note": NEW_WORDS if finding["takes_notes"] else "",
     }
+
+
+def _has_run_again(view: RunView, node: str) -> bool:
+    """Whether the code of an answer with old words has run since them. An input may have changed without a run."""
+    answer, result = view.dag.nodes[node].answer, view.state.nodes[node].result
+    is_same = answer is not None and result is not None and answer.result_digest == result.sha256
+    return not is_same or not why_outdated(view.state, node, {})
 
 
 # -- who has checked it
@@ -419,7 +429,7 @@ def _byline(view: RunView, finding: NodeFinding, stale: str) -> list[str]:
     approvers = answer_reviews.approvers_of(view.state, finding["node"])
     finding["is_checked"] = bool(approvers) and not stale
     origin = f" in {answer.given_in[0]}" if answer is not None and answer.given_in else ""
-    if stale:
+    if stale and _has_run_again(view, finding["node"]):
         cause = " on new data" if stale == "earlier data" else ""
         source = version or origin.removeprefix(" in ")
         code = [f"approved code of {source}", "", ""] if approvers else ["code by ", agent, origin]

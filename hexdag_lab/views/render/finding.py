@@ -24,15 +24,16 @@ _CODE = 'style="white-space:pre-wrap;overflow-wrap:anywhere"'
 
 def finding_html(finding: NodeFinding) -> str:
     """Return words, result, provenance and folded code. The caller adds a title or the question."""
-    blocks = [words_html(finding["words"])]
-    if stale := finding["stale_words"]:
-        blocks = [
-            f"<div {_BANNER}><p><b>{escape(stale['headline'])}</b> {escape(stale['change'])}</p>{blocks[0]}</div>"
-        ]
-    blocks[:0] = [f'<p dir="auto" {_CODE}><i>{escape(note)}</i></p>' for note in _notes(finding)]
+    stale = finding["stale_words"]
+    blocks = [f'<p dir="auto" {_CODE}><i>{escape(note)}</i></p>' for note in _notes(finding)]
+    if not stale:
+        blocks.append(words_html(finding["words"]))
     if status := _status(finding):
         blocks.append(f'<p dir="auto">{escape(status)}</p>')
     blocks.append(result_html(finding["result"]))
+    if stale:
+        label = f"<b>Old words.</b> {escape(stale['headline'])} {escape(stale['change'])}"
+        blocks.append(f"<div {_BANNER}>{_fold(label, words_html(finding['words']))}</div>")
     blocks += [f"<p {_BANNER}>{escape(remark)}</p>" for remark in finding["remarks"]]
     pieces = [escape(piece) for piece in finding["byline"]]
     if byline := "".join(f"<b>{piece}</b>" if place % 2 else piece for place, piece in enumerate(pieces)):
@@ -115,9 +116,14 @@ def finding_text(finding: NodeFinding) -> str:
 
     It has no cost, no user name and no version for a new answer, so that nbval finds the same text after each run."""
     stale = finding["stale_words"]
-    blocks = [f"{stale['headline']} {stale['change']}".strip()] if stale else []
-    blocks[:0] = [f"Note: {note['text']}" for note in finding["notes"]]
-    blocks += [finding["words"], _status(finding), result_text(finding["result"]), *finding["remarks"]]
+    blocks = [f"Note: {note['text']}" for note in finding["notes"]]
+    if not stale:
+        blocks.append(finding["words"])
+    blocks += [_status(finding), result_text(finding["result"])]
+    if stale:
+        label = f"Old words. {stale['headline']} {stale['change']}".strip()
+        blocks.append(f"{label}\n{finding['words']}".strip())
+    blocks += finding["remarks"]
     byline = re.sub(r" · v\d+\b", "", "".join(finding["byline"]))
     return "\n\n".join(filter(None, [*blocks, byline, finding["code"].rstrip()]))
 

@@ -23,7 +23,7 @@ def answer_parts(run: str, answer: ShownAnswer, result: Preview) -> Iterator[Ren
     """Yield its question, result and words. They are indented, so that none can pass for a line of the lab's."""
     yield from section("Question", answer.question)
     yield from result_parts(result)
-    yield from section("Words", answer.words)
+    yield from section("Old words" if answer.stale else "Words", answer.words)
     yield from (Text(f"! {remark}", "yellow") for remark in answer.remarks)
     if answer.stale:
         command = shlex.join(["hexdag-lab", "steer", run, answer.node, NEW_WORDS])

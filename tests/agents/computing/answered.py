@@ -1,7 +1,6 @@
 """A run whose task `answer` has been answered, for the tests of what happens afterwards."""
 
 import re
-import warnings
 
 import hexdag_lab as hx
 
@@ -25,11 +24,12 @@ def answered(lab, serve, *later_answers, nodes=None, code=TOTAL, **start):
 
 
 def explained(run, node="answer"):
-    """Return a node's words, and the text of the warning that they are stale."""
-    with warnings.catch_warnings(record=True) as warned:
-        warnings.simplefilter("always")
-        words = run.explanation(node)
-    return words, "".join(str(one.message) for one in warned if one.category is hx.StaleWarning)
+    """Return a node's words, and the sentence in front of them that says that they are old."""
+    words = run.explanation(node)
+    if not words.startswith("These words were written for"):
+        return words, ""
+    notice, words = words.split("\n\n", 1)
+    return words, notice
 
 
 def follow(advice, lab):

@@ -1,7 +1,5 @@
 """New data, a rerun or an edit run an answer's code again, without a model, and mark words that no longer fit."""
 
-from types import SimpleNamespace
-
 import pytest
 
 import hexdag_lab as hx
@@ -34,15 +32,16 @@ def doubled(answer):
     return 2 * answer
 
 
-def test_a_fork_with_new_inputs_asks_no_model_and_its_warning_leads_to_new_words(pool, serve):
+def test_a_fork_with_new_inputs_asks_no_model_and_asks_for_new_words_only_on_request(pool, serve):
     with hx.Lab(pool=pool, store="memory://") as lab:
         run, server = answered(lab, serve, "Nine units were sold.", nodes=[question(), doubled])
         fork = run.fork(inputs={"sales": sales_of(4, 5)})
         assert (dict(fork.wait(120)), len(server.asked)) == ({"answer": 9, "doubled": 18}, 2)
-        words, warning = explained(fork)
-        assert (words, "earlier data" in warning) == (WORDS, True)
-        follow(warning, lab)
-        assert (fork.wait(120)["answer"], explained(fork)) == (9, ("Nine units were sold.", ""))
+        words, notice = explained(fork)
+        assert (words, "earlier data" in notice) == (WORDS, True)
+        for _ in range(2):
+            assert fork.explanation("answer", fresh=True) == "Nine units were sold."
+        assert (fork.wait(120)["answer"], len(server.asked)) == (9, 3)
         assert explained(run) == (WORDS, "")
 
 
@@ -129,7 +128,10 @@ def test_a_result_that_is_set_by_hand_marks_the_words_until_the_code_runs_again(
     run, server = answered(lab, serve)
     run.set_result("answer", 7)
     assert run.wait(120)["answer"] == 7
-    follow(explained(run)[1], lab)
+    assert "an earlier result" in explained(run)[1]
+    with pytest.raises(hx.Refused, match="set by hand") as refusal:
+        run.explanation("answer", fresh=True)
+    follow(str(refusal.value), lab)
     assert (run.wait(120)["answer"], explained(run), len(server.asked)) == (6, (WORDS, ""), 2)
 
 
@@ -167,13 +169,3 @@ def test_a_goals_task_gets_the_new_inputs_of_a_fork(lab, serve):
     fork = run.fork(inputs={"sales": sales_of(4, 5)})
     assert (fork.wait(120)["answer"], len(server.asked)) == (9, 2)
     assert list(fork.inputs("answer")["sales"].units) == [4, 5]
-
-
-def test_the_warning_names_the_variable_that_holds_the_fork(lab, serve, monkeypatch):
-    run, _ = answered(lab, serve)
-    march = run.fork(inputs={"sales": sales_of(4, 5)})
-    march.wait(120)
-    shell = SimpleNamespace(user_ns={"run": run, "march": march})
-    monkeypatch.setattr("hexdag_lab.lab.kernel.current_shell", lambda: shell)
-
-    assert "call march.steer('answer'" in explained(march)[1]

@@ -40,8 +40,9 @@ export function Finding(props: Props) {
     <div class="hx-finding">
       <Notes of={of} />
       <Status of={of} sendNote={sendNote} />
-      <Words of={of} sendNote={sendNote} />
+      {!of.stale_words && <Words text={of.words} />}
       <Result parts={of.result} name={of.node} />
+      <OldWords of={of} sendNote={sendNote} />
       {of.remarks.map((remark) => (
         <p key={remark} class="finding-remark warn">
           <TriangleAlert size={14} aria-hidden="true" /> {remark}
@@ -81,29 +82,35 @@ export function Status({ of, sendNote }: Props) {
   );
 }
 
-/** The words as Markdown. If they were written for another result, they stand in a banner that says so. */
-export function Words({ of, sendNote }: Props) {
-  const [isOpen, setOpen] = useState(false);
-  const stale = of.stale_words;
-  const words = of.words && (
+function Words({ text }: { text: string }) {
+  if (!text) return null;
+  return (
     <div class="finding-words">
-      <Markdown text={of.words} />
+      <Markdown text={text} />
     </div>
   );
-  if (!stale) return <>{words}</>;
+}
+
+/** Words that were written for another result. They may contradict this one, so they are folded below it. */
+function OldWords({ of, sendNote }: Props) {
+  const [showsWords, setShowsWords] = useState(false);
+  const [showsResult, setShowsResult] = useState(false);
+  const stale = of.stale_words;
+  if (!stale) return null;
   return (
     <div class="finding-stale">
       <div class="finding-row">
+        {of.words && <Toggle label="Old words" isOpen={showsWords} set={setShowsWords} />}
         <span class="warn">
           <Clock size={14} aria-hidden="true" /> <b>{stale.headline}</b> {stale.change}
         </span>
         <span class="finding-end">
-          {stale.earlier.length > 0 && <Toggle label="Earlier result" isOpen={isOpen} set={setOpen} />}
+          {stale.earlier.length > 0 && <Toggle label="Earlier result" isOpen={showsResult} set={setShowsResult} />}
           <NoteButton label="Ask for new words" note={stale.note} sendNote={sendNote} />
         </span>
       </div>
-      {words}
-      {isOpen && <Result parts={stale.earlier} name={`${of.node}-earlier`} />}
+      {showsWords && <Words text={of.words} />}
+      {showsResult && <Result parts={stale.earlier} name={`${of.node}-earlier`} />}
     </div>
   );
 }
