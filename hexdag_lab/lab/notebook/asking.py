@@ -14,11 +14,14 @@ from hexdag_lab.agents.model_config import EXAMPLE
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.wording import listed
-from hexdag_lab.core.dag.asked import is_question, own_inputs, question_task
+from hexdag_lab.core.dag.asked import DOTS, is_question, own_inputs, question_task
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import Node, NodeSpec
-from hexdag_lab.core.dag.tasks import TEXT
+from hexdag_lab.core.dag.tasks import ESCAPED_INPUTS, TEXT
+from hexdag_lab.core.machine.answers import computes, run_inputs_for, upstreams_for
 from hexdag_lab.core.machine.history import divergence_of
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.votes.policy import Policy
 from hexdag_lab.lab import runs
 from hexdag_lab.lab.connection.connection import Connection
@@ -26,25 +29,30 @@ from hexdag_lab.lab.pull.notebook_json import cells_of
 from hexdag_lab.lab.run_index import checked_id
 from hexdag_lab.runtime.journal import store_schema
 
+from .copied_answers import NewQuestion, copied_answer
 from .defining_file import this_notebook
 from .follower import notebook_name
 from .headless import HEADLESS
 from .live_graph import REPEAT_AT_ONCE, LiveGraph, graphs_of, only_questions_error
 from .own_run import own_run
 from .question_values import TakenValue, kept_value, take_value
-from .questions import AnsweringRun, AskedQuestion, questions_in
+from .questions import AnsweringRun, AskedQuestion, pass_down, present_inputs, questions_in
 
 if TYPE_CHECKING:
     from IPython.core.interactiveshell import InteractiveShell
 
 ADD_ANALYST = f'lab.add_agent(hx.LLMAgent("analyst", model="{EXAMPLE}", python=True))'
 
+Source = str | ValueRef | None
+"""What a question's input comes from: a node or an input of the run, a stored value, or else the variable."""
+
 
 class Draft(NamedTuple):
     """A question that is not in a run yet, with the values of its variables, by the names of its own inputs."""
 
     spec: NodeSpec
-    values: Mapping[str, TakenValue]
+    names: tuple[str, ...]  # as its brackets have them
+    values: Mapping[str, TakenValue | ValueRef]  # three dots give the value that a question above has stored
 
 
 def draft(
@@ -53,10 +61,64 @@ def draft(
     """Return the question of a cell, or raise `Refused`. `names` are those in its brackets. This starts no run."""
     _check_name(shell, name, names, text)
     taker = _taker(connection, agent)
-    nodes = {given: _node_named(shell, connection, given) for given in names}
+    sources: dict[str, Source] = {given: _node_named(shell, connection, given) for given in names if given != DOTS}
+    if DOTS in names:
+        sources |= _inputs_above(shell, connection, name, sources)
+    nodes = {given: source if isinstance(source, str) else None for given, source in sources.items()}
     spec = question_task(name, text, taker, nodes)
-    values = {key: take_value(variable, shell.user_ns[variable]) for variable, key in own_inputs(spec).items()}
-    return Draft(spec, values)
+    values: dict[str, TakenValue | ValueRef] = {}
+    for variable, key in own_inputs(spec).items():
+        source = sources[variable]
+        values[key] = source if isinstance(source, ValueRef) else take_value(variable, shell.user_ns[variable])
+    return Draft(spec, tuple(names), values)
+
+
+def _inputs_above(
+    shell: InteractiveShell, connection: Connection, name: str, named: Mapping[str, Source]
+) -> dict[str, Source]:
+    """Return what three dots stand for: the inputs of the questions in the brackets, unless these name them too."""
+    if (graph := live_graph_in(connection, shell)) is not None:
+        graph.update()  # the cell before may have defined a task
+    state = _state_of_run(shell, connection)
+    asked = questions_in(shell).of_run(connection, state.run)
+    found: dict[str, Source] = {}
+    has_question = False
+    for given, node in named.items():
+        if isinstance(node, str):
+            inputs = _inputs_of(state, asked, node)
+        elif given in state.dag and is_question(state.dag.nodes[given]):  # its code was taken, and reads the variables
+            variables = _inputs_of(state, {}, given) or ()
+            inputs = {variable: _node_named(shell, connection, variable) for variable in variables}
+        else:
+            inputs = None
+        has_question |= inputs is not None
+        for variable, source in (inputs or {}).items():
+            if variable not in named and found.setdefault(variable, source) != source:
+                problem = f"the questions in the brackets have different data as {variable}"
+                fix = f"run their cells again, or name {variable} in the brackets"
+                raise Refused(problem, rule="question-input", fix=fix)
+    if not has_question:
+        fix = f"name an earlier question too, or write your variables in their place, as in {name}(sales)"
+        raise Refused(
+            "three dots stand for the inputs of the questions in the brackets", rule="question-input", fix=fix
+        )
+    return found
+
+
+def _inputs_of(state: RunState, asked: Mapping[str, AskedQuestion], node: str) -> dict[str, Source] | None:
+    """Return the inputs of a question or another task that computes, by name; None for any other node."""
+    if node in asked:
+        spec, stored = asked[node].spec, present_inputs(state, asked[node])
+        sources = dict(spec.inputs)
+    elif node in state.dag and computes(state, state.dag.nodes[node]):
+        spec, stored = state.dag.nodes[node], state.inputs
+        sources = run_inputs_for(state, node) | upstreams_for(state.dag.entries[node])
+    else:
+        return None
+    variables = {parameter: variable for variable, parameter in ESCAPED_INPUTS.items()}
+    inputs: dict[str, Source] = {variables.get(parameter, parameter): key for parameter, key in sources.items()}
+    inputs |= {variable: stored.get(key) for variable, key in own_inputs(spec).items()}
+    return {variable: inputs[variable] for variable in (*spec.input_order, *inputs) if variable in inputs}
 
 
 def submit(question: Draft, graph: LiveGraph, run: AnsweringRun) -> None:
@@ -65,8 +127,13 @@ def submit(question: Draft, graph: LiveGraph, run: AnsweringRun) -> None:
     graph.update()
     _check_place(graph, spec)
     shipping, state = run._connection.shipping, graph.feed.state
-    inputs = {key: kept_value(shipping, state, spec.name, taken) for key, taken in question.values.items()}
-    questions_in(graph.shell).add(AskedQuestion(spec, inputs, run, state.version))
+    inputs = {}
+    for key, value in question.values.items():
+        inputs[key] = value if isinstance(value, ValueRef) else kept_value(shipping, state, spec.name, value)
+    copy = copied_answer(run._connection, NewQuestion(spec, inputs, state, graph.notebook))
+    asked = AskedQuestion(spec, question.names, inputs, run, state.version, copy)
+    pass_down(state, graph.questions, asked)
+    questions_in(graph.shell).add(asked)
     graph.update()
 
 
@@ -92,9 +159,9 @@ def _is_in_other_cell(shell: InteractiveShell, name: str, names: Sequence[str], 
     file = this_notebook() or notebook_name(shell).replace(f"{HEADLESS}.ipynb", ".ipynb")
     pattern = re.compile(rf"\s*%%ask\b.*\s{name}\s*\((.*?)\).*\n((?s:.*))")
     matches = filter(None, (pattern.match("".join(cell.get("source", ""))) for cell in cells_of(Path(file))))
-    saved = {(tuple(re.findall(r"\w+", match[1])), match[2].strip()) for match in matches}
-    earlier = shell.user_ns[name].spec
-    both = {(earlier.input_order, earlier.params[TEXT]), (tuple(names), text)}
+    saved = {(tuple(re.findall(r"\w+|\.\.\.", match[1])), match[2].strip()) for match in matches}
+    earlier = shell.user_ns[name]
+    both = {(earlier._names, earlier.spec.params[TEXT]), (tuple(names), text)}
     return len(both) == 2 and both <= saved
 
 
@@ -167,8 +234,7 @@ def _node_named(shell: InteractiveShell, connection: Connection, name: str) -> s
     is_node = isinstance(value, Node | NodeSpec)
     if name in namespace and not is_node:
         return None
-    run_id = own_run(connection, shell) if graph is None else graph.run_id
-    nodes = connection.read(run_id).dag.nodes if _exists(connection, run_id) else {}
+    nodes = _state_of_run(shell, connection).dag.nodes
     if not is_node and name not in nodes and (graph is None or name not in graph.defined):
         variables = [variable for variable in namespace if not variable.startswith("_")]
         guesses = get_close_matches(name, [*variables, *nodes], n=1)
@@ -178,6 +244,13 @@ def _node_named(shell: InteractiveShell, connection: Connection, name: str) -> s
     if not is_asked and (graph is None or graph.only_questions):
         raise only_questions_error(name)
     return str(value.name) if isinstance(value, Node | NodeSpec) else name
+
+
+def _state_of_run(shell: InteractiveShell, connection: Connection) -> RunState:
+    """Return the run that a question would join; an empty state if that has not started."""
+    graph = live_graph_in(connection, shell)
+    run_id = own_run(connection, shell) if graph is None else graph.run_id
+    return connection.read(run_id) if _exists(connection, run_id) else RunState()
 
 
 def _check_place(graph: LiveGraph, spec: NodeSpec) -> None:
@@ -195,6 +268,8 @@ def _check_place(graph: LiveGraph, spec: NodeSpec) -> None:
             raise Refused(f"{name} cannot take {given}, which needs {name}", rule="cycle", fix=f"leave {given} out")
         if list(upstreams.values()).count(node) > 1:
             raise Refused(f"the node {node} is named twice", rule="question-input", fix=f"leave {given} out")
+        if node not in state.dag and node in state.inputs:  # three dots have passed it on
+            continue
         if node not in state.dag and node in graph.sync.waiting:
             raise graph.why_missing(node)
         if node not in state.dag and not (graph.sync.asked and node in graph.defined):

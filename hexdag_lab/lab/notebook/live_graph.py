@@ -499,7 +499,7 @@ class LiveGraph(FollowingRun):
         inputs = state.inputs if self._inputs is None else self._inputs.update(self.shell.user_ns)
         reverted = {name for name, one in self.questions.items() if asked_questions.has_lost_inputs(state, one)}
         origins = {name: one.origin[0] for name, one in self.defined.items() if name not in reverted}
-        specs = [_wired_as_in(state.dag, self.defined[name]) for name in origins]
+        specs = [_as_given(state.dag, self.defined[name]) for name in origins]
         update_to = partial(
             graph_updates.graph_update,
             state,
@@ -592,7 +592,7 @@ class LiveGraph(FollowingRun):
             wanted.update(name for name in found.change.changed if not _may_be_own_doing(state, found.change, name))
         return refreshes.refresh(
             state,
-            found.change,
+            asked_questions.with_copied_notes(found.change, self.questions),
             wanted=wanted,
             edited=found.edited,
             retried=self._retried,
@@ -680,6 +680,14 @@ def _may_be_own_doing(state: RunState, change: Changeset, name: str) -> bool:
         return False
     changed = changed_names(state.dag.nodes[name].code, change.target.nodes[name].code)
     return bool(changed) and all(map(loaded_modules.is_module_state, changed))
+
+
+def _as_given(dag: Dag, cell: definitions.DefinedNode) -> NodeSpec:
+    """Return a cell's node as the run gets it. Only a new question brings an answer along."""
+    question = cell.origin[0]
+    if isinstance(question, asked_questions.AskedQuestion) and question._copy and question.name not in dag:
+        return cell.spec.with_answer(question._copy.answer)
+    return _wired_as_in(dag, cell)
 
 
 def _wired_as_in(dag: Dag, cell: definitions.DefinedNode) -> NodeSpec:

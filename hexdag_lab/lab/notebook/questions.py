@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any, NoReturn, Protocol
 from weakref import WeakKeyDictionary
 
 from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.asked import own_inputs
+from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.followers import followers
 from hexdag_lab.core.dag.node import Node, NodeSpec
+from hexdag_lab.core.dag.notes import NodeNote, NoteChange
 from hexdag_lab.core.machine.history import revisions_of
 from hexdag_lab.core.machine.state import RunState, Version
 from hexdag_lab.core.runs.value import ValueRef
@@ -19,6 +23,8 @@ from hexdag_lab.lab.results import awaited_result
 
 if TYPE_CHECKING:
     from IPython.core.interactiveshell import ExecutionInfo, InteractiveShell
+
+    from .copied_answers import CopiedAnswer
 
 
 class AnsweringRun(Protocol):
@@ -35,17 +41,34 @@ class AnsweringRun(Protocol):
 class AskedQuestion(Node[..., Any]):
     """The node that `%%ask` leaves in a variable. `result()` waits for its value, and `explanation()` for its words."""
 
-    def __init__(self, spec: NodeSpec, inputs: Mapping[str, ValueRef], run: AnsweringRun, version: int) -> None:
+    def __init__(
+        self,
+        spec: NodeSpec,
+        names: tuple[str, ...],
+        inputs: Mapping[str, ValueRef],
+        run: AnsweringRun,
+        version: int,
+        copy: CopiedAnswer | None,
+    ) -> None:
         options = {field: getattr(spec, field) for field in ("name", "params", "agent", "inputs", "version")}
         super().__init__(spec.fn, options)
         self.__doc__ = type(self).__doc__
         self._made = spec
+        self._names = names  # in its brackets
         self._inputs = inputs
         self._run = run
-        self._version = version  # of the run when the cell ran
+        self._version = version  # of the run when it last got inputs, from its cell or from a question above
+        self._copy = copy  # with which it joins the run
+
+    @property
+    def spec(self) -> NodeSpec:
+        """Its task. That has no code of the user's, so it never changes.
+
+        :meta private:"""
+        return self._made
 
     def result(self, timeout: float | None = None) -> Any:
-        """Wait for the answer, and return its value for the data that the question's cell last took.
+        """Wait for the answer, and return its value for the data that the question last took.
 
         Args:
             timeout: The maximum number of seconds to wait.
@@ -157,6 +180,57 @@ def has_lost_inputs(state: RunState, question: AskedQuestion) -> bool:
     return any(map(has_inputs, versions)) and not has_inputs(versions[-1])
 
 
+def present_inputs(state: RunState, question: AskedQuestion) -> Mapping[str, ValueRef]:
+    """Return the values of a question's variables. Those of its cell count also while they are voted on."""
+    if not has_lost_inputs(state, question):
+        return question._inputs
+    return {key: state.inputs[key] for key in question._inputs if key in state.inputs}
+
+
+def pass_down(state: RunState, asked: Mapping[str, AskedQuestion], question: AskedQuestion) -> None:
+    """Give a question's new values to those of the `asked` questions below it that have its old ones.
+
+    Call this before `question` takes its place among them. `with_own_inputs` does the same for those without a cell."""
+    earlier = asked.get(question.name)
+    old_inputs = state.inputs if earlier is None else present_inputs(state, earlier)
+    changes = _changed_variables(question, old_inputs)
+    if not changes:
+        return
+    for name in _questions_below(state, asked, question.name):
+        follow_up = asked[name]
+        inputs = present_inputs(state, follow_up)
+        if inherited := _inherited(follow_up.spec, inputs, changes):
+            follow_up._inputs = {**follow_up._inputs, **inputs, **inherited}
+            follow_up._version = state.version
+
+
+def _questions_below(state: RunState, asked: Mapping[str, AskedQuestion], name: str) -> set[str]:
+    """Return the `asked` questions that build on a node. One that waits for its vote is not in the graph yet."""
+    found, latest = set[str](), {name}
+    while latest:
+        found |= latest | state.dag.below(*(node for node in latest if node in state.dag))
+        latest = {other for other in asked.keys() - found if not found.isdisjoint(asked[other].spec.inputs.values())}
+    return (found - {name}) & asked.keys()
+
+
+def _changed_variables(question: AskedQuestion, old_inputs: Mapping[str, ValueRef]) -> dict[tuple[str, str], ValueRef]:
+    """Return the new value of each variable that has changed, by the variable and the hash of its old value."""
+    changes = {}
+    for variable, key in own_inputs(question.spec).items():
+        old, new = old_inputs.get(key), question._inputs[key]
+        if old is not None and old.sha256 != new.sha256:
+            changes[variable, old.sha256] = new
+    return changes
+
+
+def _inherited(
+    spec: NodeSpec, inputs: Mapping[str, ValueRef], changes: Mapping[tuple[str, str], ValueRef]
+) -> dict[str, ValueRef]:
+    """Return the new values for those inputs of a question that have the old value of a changed variable."""
+    taken = {key: (variable, inputs[key].sha256) for variable, key in own_inputs(spec).items() if key in inputs}
+    return {key: changes[old] for key, old in taken.items() if old in changes}
+
+
 def with_own_inputs(
     state: RunState, inputs: Mapping[str, ValueRef], cells: Mapping[str, object]
 ) -> dict[str, ValueRef]:
@@ -174,9 +248,23 @@ def with_own_inputs(
         else:
             merged[key] = state.inputs[key]
     for question in cells.values():
-        if isinstance(question, AskedQuestion):
-            merged |= question._inputs
+        if not isinstance(question, AskedQuestion):
+            continue
+        merged |= question._inputs
+        if question.name in state.dag and (changes := _changed_variables(question, state.inputs)):
+            for name in state.dag.below(question.name) - cells.keys():
+                merged |= _inherited(state.dag.nodes[name], state.inputs, changes)
     return merged
+
+
+def with_copied_notes(change: Changeset, asked: Mapping[str, AskedQuestion]) -> Changeset:
+    """Return a change with the notes of the answers that its new questions take from other notebooks."""
+    notes = {}
+    for name in change.added:
+        copy = asked[name]._copy if name in asked else None
+        if copy is not None and copy.notes:
+            notes[name] = NoteChange(added=tuple(map(NodeNote, copy.notes)))
+    return replace(change, notes=FrozenDict(notes)) if notes else change
 
 
 def _was_own_input(state: RunState, node: str, key: str) -> bool:

@@ -4,16 +4,18 @@ from __future__ import annotations
 
 import ast
 import re
+from keyword import iskeyword
 from typing import Any, NamedTuple
 
 from IPython.core.error import UsageError
 from IPython.core.magic import no_var_expand
 
 from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.dag.asked import DOTS
 from hexdag_lab.core.dag.code.syntax import tree_or_none
 from hexdag_lab.lab.lab import Lab, connection_of, open_labs
 from hexdag_lab.lab.notebook import asking
-from hexdag_lab.lab.notebook.questions import watch_cells
+from hexdag_lab.lab.notebook.questions import AskedQuestion, watch_cells
 from hexdag_lab.lab.run import run_following
 
 from .question_cell import show_question
@@ -39,16 +41,20 @@ def parse_line(line: str) -> AskLine:
     tree = tree_or_none(rest)
     match tree and tree.body:
         case [ast.Expr(ast.Call(ast.Name(name), arguments, keywords))] if arguments or keywords:
-            names = [argument.id for argument in arguments if isinstance(argument, ast.Name)]
+            names = [ast.unparse(part) for part in (*arguments, *keywords)]
         case [ast.Expr(ast.Name(name) | ast.Call(ast.Name(name)))]:
             raise UsageError(f"%%ask: the agent gets only what you name in brackets, as in %%ask {name}(sales)")
         case _:
             raise UsageError(f"%%ask needs a name, and the data in brackets: {EXAMPLE}. The question goes below that")
-    if others := [ast.unparse(part) for part in (*arguments, *keywords) if not isinstance(part, ast.Name)]:
+    if others := [given for given in names if given != DOTS and not _is_name(given)]:
         raise UsageError(f"%%ask: {others[0]} is not a name; assign it to a variable in a cell above, and name that")
     if repeated := [given for given in names if names.count(given) > 1]:
         raise UsageError(f"%%ask: {repeated[0]} is named twice; leave one out")
     return AskLine(name, names, agents[0] if agents else None)
+
+
+def _is_name(text: str) -> bool:
+    return text.isidentifier() and not iskeyword(text)
 
 
 def _lab_of(shell: Any) -> Lab:
@@ -69,7 +75,10 @@ def complete(shell: Any, event: Any) -> list[str]:
     if re.search(r"--agent[\s=]+$", before):
         return [agent for connection in connections for agent in asking.analysts_of(connection)]
     if before.count("(") > before.count(")"):
-        return asking.possible_inputs(shell, connections)
+        names = asking.possible_inputs(shell, connections)
+        named = re.findall(r"\w+", before.partition("(")[2])
+        follows_question = any(isinstance(shell.user_ns.get(name), AskedQuestion) for name in named)
+        return [*names, DOTS] if follows_question and DOTS not in before else names
     return ["--agent"]
 
 
@@ -89,7 +98,7 @@ def register(shell: Any) -> None:
     def ask(line: str, cell: str) -> None:
         """Ask an agent a question about your data.
 
-        Usage: %%ask NAME(INPUT, ...) [--agent AGENT]
+        Usage: %%ask NAME(INPUTS) [--agent AGENT]
 
         The rest of the cell is the question. The inputs are variables, nodes or earlier questions, and the agent gets
         nothing else. The cell does not wait: the words, the result and the code appear below it.
@@ -103,10 +112,12 @@ def register(shell: Any) -> None:
             Why did revenue fall in March? Draw a chart.
 
         Afterwards drop.result() waits for the value, drop.explanation() gives the words, and the next question can
-        name drop. If several agents have python=True, choose one with --agent.
+        name drop. With three dots, as in by_plan(drop, ...), it also gets the inputs of drop. If several agents have
+        python=True, choose one with --agent.
 
         If you run the cell again with the same text and data, nothing runs, also after a restart. With new data, the
-        answer's code runs without a model. With a new text or other inputs, the agent is asked again.
+        answer's code runs without a model, and the questions that build on it get that data too. With a new text or
+        other inputs, the agent is asked again. A copy of the notebook starts with the code and the notes of this one.
         """
         asked = parse_line(line)
         if not cell.strip():
