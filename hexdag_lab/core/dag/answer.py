@@ -74,6 +74,9 @@ class CodeAnswer:
         is_private: Whether it was given under `Lab(previews=False)`. Screens then hide its words too.
         note_texts: The notes that the agent had read, without keys. They go with its code when that leaves the lab.
         rows_digest: Identifies the rows of that result in any order, with the files that they were made of.
+        model: The name of the agent's model.
+        copied_from: The other notebook from which a new question has taken it. `given_in` then has that one's run.
+        columns: In a copy, the `columns_digest` of each input that a node gives, as it was in that notebook.
     """
 
     source: str
@@ -94,6 +97,9 @@ class CodeAnswer:
     is_private: bool = False
     note_texts: tuple[str, ...] = field(default=(), kw_only=True)
     rows_digest: str = field(default="", kw_only=True)
+    model: str = field(default="", kw_only=True)
+    copied_from: str = field(default="", kw_only=True)
+    columns: FrozenDict[str] = field(default=FrozenDict(), kw_only=True)
 
     def is_for(self, question: str, notes: Iterable[str]) -> bool:
         """Whether it answers the question with this digest, and follows these notes."""

@@ -6,10 +6,14 @@ variable is an input of the run that only this task takes, `causes.sales`, so no
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import re
+from collections.abc import Container, Mapping, Sequence
 
 from .node import NodeSpec
 from .tasks import ESCAPED_INPUTS, is_task, task
+
+DOTS = "..."  #: in the brackets, the inputs of the questions that these name
+_BRACKETS = re.compile(r"(\s*%%ask\b[^(\n]*\()([^)\n]*)(\).*)", re.DOTALL)
 
 
 def question_task(name: str, text: str, agent: str, nodes: Mapping[str, str | None]) -> NodeSpec:
@@ -26,6 +30,22 @@ def own_inputs(spec: NodeSpec) -> dict[str, str]:
     variables = {parameter: variable for variable, parameter in ESCAPED_INPUTS.items()}
     pairs = spec.inputs.items()
     return {variables.get(parameter, parameter): key for parameter, key in pairs if key == f"{spec.name}.{parameter}"}
+
+
+def with_inputs_named(cell: str, taken: str, inputs: Sequence[str], questions: Container[str]) -> str:
+    """Return a follow-up's cell for when the question `taken` has become a plain value, which has no `inputs`.
+
+    `%%ask split(lost, ...)` becomes `%%ask split(lost, events)`. The dots stay if it names other `questions`."""
+    match = _BRACKETS.fullmatch(cell)
+    names = [name.strip() for name in match[2].split(",") if name.strip()] if match else []
+    if match is None or taken not in names or DOTS not in names:
+        return cell
+    names.remove(DOTS)
+    needs_dots = any(name != taken and name in questions for name in names)
+    names = list(dict.fromkeys([*names, *inputs]))
+    if needs_dots:
+        names.append(DOTS)
+    return f"{match[1]}{', '.join(names)}{match[3]}"
 
 
 def is_question(spec: NodeSpec) -> bool:

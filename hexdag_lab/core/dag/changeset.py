@@ -376,10 +376,10 @@ class Changeset:
 
     @property
     def noted(self) -> tuple[str, ...]:
-        """The nodes to which it sends a new note, sorted.
+        """The nodes to which it sends a new note, sorted. The notes of a node that it adds are part of that node.
 
         :meta private:"""
-        return tuple(sorted(name for name, change in self.notes.items() if change.is_new))
+        return tuple(sorted(name for name, change in self.notes.items() if change.is_new and name not in self.added))
 
     @property
     def detailed_reruns(self) -> dict[str, Handling]:

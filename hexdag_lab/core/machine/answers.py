@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from hashlib import sha256
+from itertools import chain
 
 from hexdag_lab.core.base.canon import canonical
 from hexdag_lab.core.base.frozen import FrozenDict
@@ -14,6 +15,7 @@ from hexdag_lab.core.dag.tasks import TITLE, is_task
 from hexdag_lab.core.dag.wiring import MANY
 from hexdag_lab.core.runs.computation import TRY_SECONDS, AnswerAbove, Computation, SentBack, rows_digest
 from hexdag_lab.core.runs.inputs import names_no_input, shared_inputs, taken_by_parameter
+from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.core.runs.sandbox import Sandbox
 
 from .proposals import answer_reviews
@@ -29,8 +31,10 @@ def computes(state: RunState, spec: NodeSpec) -> bool:
 
 
 def standing_answer(state: RunState, name: str) -> CodeAnswer | None:
-    """Return the answer whose code runs for a node; None if its agent has to be asked."""
-    return fitting_answer(state, name) if state.dag.nodes[name].answer_code else None
+    """Return the answer whose code runs for a node; None if its agent has to be asked, or may have to be."""
+    if not state.dag.nodes[name].answer_code or is_untried_copy(state, name):
+        return None
+    return fitting_answer(state, name)
 
 
 def fitting_answer(state: RunState, name: str) -> CodeAnswer | None:
@@ -40,6 +44,15 @@ def fitting_answer(state: RunState, name: str) -> CodeAnswer | None:
     if answer is None or not answer.is_for(question_digest(entry), state.nodes[name].notes.texts):
         return None
     return answer
+
+
+def is_untried_copy(state: RunState, name: str) -> bool:
+    """Whether a node has its answer from another notebook, and no result in this run yet. A fork calls no model."""
+    answer = state.dag.nodes[name].answer
+    if answer is None or not answer.copied_from or name in state.versions[0].dag:
+        return False
+    records = chain([state.nodes], (version.nodes for version in reversed(state.versions)))
+    return not any(name in nodes and nodes[name].state is NodeState.SUCCEEDED for nodes in records)
 
 
 def question_digest(entry: Entry) -> str:
@@ -121,17 +134,25 @@ def graph_for_fork(state: RunState, parent: RunState) -> Dag:
 
     A fork counts attempts afresh, and does not have their conversations."""
     dag = state.dag
-    answers = {name: spec.answer for name, spec in dag.nodes.items() if spec.answer is not None}
-    if not answers:
+    answered = [name for name, spec in dag.nodes.items() if spec.answer is not None]
+    if not answered:
         return dag
     entries = dict(dag.entries)
-    for name, answer in answers.items():
-        digests = {param: digest for param, (digest, _) in _with_digests(parent, entries[name], answer).inputs.items()}
-        inputs = FrozenDict({param: (digest, NO_FENCE) for param, digest in digests.items()})
-        given_in = answer.given_in or (state.run, state.seq)
-        forked = replace(answer, inputs=inputs, given_in=given_in, approved_by=answer_reviews.approvers_of(state, name))
-        entries[name] = Entry(entries[name].spec.with_answer(forked), entries[name].wires)
+    for name in answered:
+        answer = inherited_answer(state, parent, name)
+        entries[name] = Entry(entries[name].spec.with_answer(answer), entries[name].wires)
     return Dag.from_entries(entries.values(), dag.version)
+
+
+def inherited_answer(state: RunState, parent: RunState, name: str) -> CodeAnswer:
+    """Return a node's answer for another run, which lacks its attempts and its vote. See `graph_for_fork`."""
+    entry = state.dag.entries[name]
+    answer = entry.spec.answer
+    assert answer is not None
+    marks = _with_digests(parent, entry, answer).inputs
+    inputs = FrozenDict({param: (digest, NO_FENCE) for param, (digest, _) in marks.items()})
+    given_in = answer.given_in or (state.run, state.seq)
+    return replace(answer, inputs=inputs, given_in=given_in, approved_by=answer_reviews.approvers_of(state, name))
 
 
 def why_words_are_stale(state: RunState, name: str) -> str:
@@ -169,6 +190,7 @@ def computation_of(state: RunState, name: str) -> Computation | None:
         refusal=answer_reviews.refusal_among(answers, question_digest(entry), state.nodes[name].notes.texts),
         is_hidden=bool(answer_reviews.hidden_nodes(state, name)),
         sent_back=_sent_back_for_earlier_inputs(state, name),
+        tries_copy=is_untried_copy(state, name) and fitting_answer(state, name) is not None,
     )
 
 

@@ -60,6 +60,7 @@ class Computation(NamedTuple):
     refusal: str = ""  #: why the task has to fail, such as a person's rejection of its answer
     is_hidden: bool = False  #: the node or one above it has `preview=False`, so its result has no preview either
     sent_back: tuple[SentBack, ...] = ()  #: the answers for earlier inputs, whose conversations cannot go on
+    tries_copy: bool = False  #: `answer` is from another notebook, and the agent is asked only if its code fails
 
 
 class AnswerAbove(NamedTuple):

@@ -45,8 +45,8 @@ def own_run(connection: Connection, shell: Any) -> str:
     notebook = notebook_name(shell)
     if not notebook.endswith(".ipynb"):
         return run_name(notebook)
-    store_file = sqlite_path(connection.address)  # it moves with a renamed folder; a server does not
-    folder = Path() if store_file is None else store_file.parent
+    store_file = sqlite_path(connection.address)
+    folder = _folder_of(connection)
     relative = store_file is not None and Path(notebook).is_absolute()
     path = os.path.relpath(Path(notebook).resolve(), folder) if relative else notebook
     cells = _ids(folder / path)
@@ -57,6 +57,20 @@ def own_run(connection: Connection, shell: Any) -> str:
         now = Known(path, cells[:MOST_CELLS] or (known[run].cells if run in known else []))
         if known.get(run) == now or _record(connection, known | {run: now}, found.rev if found else 0):
             return run
+
+
+def originals_of(connection: Connection, run: str) -> dict[str, str]:
+    """Return the notebooks, by run, that share most of their cells with that of a run, as a copied file does."""
+    found = connection.in_store(lambda store: store.get(store_schema.NOTEBOOKS))
+    known = {other: Known(*entry) for other, entry in json.loads(found.data).items()} if found else {}
+    cells = known[run].cells if run in known else []
+    return {other: str(_folder_of(connection) / old.path) for other, old in known.items() if old.is_in(cells)}
+
+
+def _folder_of(connection: Connection) -> Path:
+    """Return where the recorded paths start. A store's file moves with a renamed folder; a server does not."""
+    store_file = sqlite_path(connection.address)
+    return Path() if store_file is None else store_file.parent
 
 
 def _record(connection: Connection, known: Mapping[str, Known], revision: int) -> bool:

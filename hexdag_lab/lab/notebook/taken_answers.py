@@ -20,6 +20,7 @@ from functools import partial
 from typing import NamedTuple
 
 from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.dag.asked import with_inputs_named
 from hexdag_lab.core.dag.code.display.exported_answers import uses_pictures
 from hexdag_lab.core.dag.code.syntax import Function, ImportStatement, bindings, parsed, root_of
 from hexdag_lab.core.dag.structure.entry import Entry
@@ -71,7 +72,8 @@ def take_answer(state: RunState, name: str, other_cells: Sequence[str], variable
 
     call = f"{name} = {name}({_spelled(arguments, _positional_parameters(code, name))})"
     result_call = re.compile(rf"(?<![\w.]){name}\.result\((timeout=)?[\w.]*\)")
-    rewritten = [text if _is_question(text) else result_call.sub(name, text) for text in other_cells]
+    follow_up = partial(with_inputs_named, taken=name, inputs=state.dag.nodes[name].input_order, questions=state.dag)
+    rewritten = [follow_up(text) if _is_question(text) else result_call.sub(name, text) for text in other_cells]
     loses_words = any(_mentions(text, f"{name}.explanation") for text in readers)
     return TakenAnswer(f"{code}\n\n\n{call}\n{name}", rewritten, loses_words)
 

@@ -262,6 +262,7 @@ class Analysis:
             other_tools=tuple(dict.fromkeys(tools)),
             actions=tuple(dict.fromkeys(actions)),
             reads_no_input=self._tries.reads_no_input(definition),
+            model=self._agent.model,
             note_texts=tuple(map(masked_words, self._reader.notes)),
             rows_digest=rows_digest(definition.tried.result, definition.tried.files),
         )

@@ -109,6 +109,11 @@ class Works(Runs):
         return False
 
     @property
+    def model(self) -> str:
+        """The name of the model that is asked first."""
+        return self.mind.endpoints[0].name
+
+    @property
     def acts_unasked(self) -> bool:
         return has_unasked_action(self.tools)
 

@@ -132,6 +132,11 @@ def actions(run: str) -> str:
     return f"actions/{run}"
 
 
+def asked(question: str) -> str:
+    """The key of the runs in which notebooks have asked a question, by its digest."""
+    return f"asked/{question}"
+
+
 def cached(key: str) -> str:
     """The key of a cached result, by its action key."""
     return f"cache/{key}"

@@ -37,7 +37,7 @@ def _latest_answer(state: RunState, agent: str) -> str | None:
     """Return the node that an agent has answered last. Below a failed one, a task would never run."""
     names = [name for name in _nodes_of(state, agent) if _has_usable_answer(state, name)]
     # In a fork, all answers have the first version. A follow-up is then still below the answer that it has followed.
-    return max(names, key=lambda name: (_version_of_answer(state, name), state.dag.level(name), name), default=None)
+    return max(names, key=lambda name: (version_of_answer(state, name), state.dag.level(name), name), default=None)
 
 
 def _has_usable_answer(state: RunState, name: str) -> bool:
@@ -46,7 +46,7 @@ def _has_usable_answer(state: RunState, name: str) -> bool:
     return node_state is NodeState.SUCCEEDED or runs_again
 
 
-def _version_of_answer(state: RunState, name: str) -> int:
+def version_of_answer(state: RunState, name: str) -> int:
     """Return the version in which a node has got its present words."""
     answer = state.dag.nodes[name].answer
     if answer is None:  # its words are its result

@@ -65,6 +65,8 @@ def answer_of_node(state: RunState, name: str) -> ShownAnswer | None:
         return ShownAnswer(name, safe(question_of(spec)), remarks=(NOT_COMPUTED,)) if is_words_alone else None
     shown = _shown(state.dag, spec, spec.answer)
     remarks = [*shown.remarks, *_doubts(spec.answer)]
+    if spec.answer.copied_from:
+        remarks.append(f"Its code and notes were copied from {safe_line(spec.answer.copied_from)}.")
     if approvers_of(state, name) == ():
         remarks.append(NOT_REVIEWED)
     if rec.state is not NodeState.SUCCEEDED:  # words without their result would mislead, and nothing can be explained
