@@ -6,6 +6,7 @@
 - A class or function of a library is named, also if the library exports it under another name than its own. Cloudpickle
   would copy it, and `super()` fails in the copy.
 - Arrays are read back writable, since each reader has its own copy. pandas 3 hands out read-only ones.
+- A table of Polars can have a column of objects, such as UUIDs, which Polars itself cannot pickle.
 - An open file raises an error. Cloudpickle would replace it by a copy of its text.
 - The pickle of a value includes its class if that was defined in a notebook. On reading, an existing class with that
   name is used instead, as for classes in modules. So `result.phase == Phase.READY` also holds after a restart of the
@@ -256,6 +257,16 @@ class Unpickler(_ArrayUnpickler):
         return cls
 
 
+def _polars_with_objects(table: Any) -> tuple[Any, ...] | None:
+    """Reduce a frame or a series of Polars that holds objects; None for any other."""
+    pl = sys.modules.get("polars")
+    if pl is not None and type(table) is pl.Series and table.dtype == pl.Object:
+        return pl.Series, (table.name, table.to_list(), pl.Object)
+    if pl is not None and type(table) is pl.DataFrame and pl.Object in table.dtypes:
+        return pl.DataFrame, (table.get_columns(),)
+    return None
+
+
 def _own_attributes(member: Enum) -> dict[str, Any]:
     """What `__init__` or `__new__` of an enum has given a member."""
     return {name: value for name, value in vars(member).items() if not (name.startswith("_") and name.endswith("_"))}
@@ -316,6 +327,8 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]  # cloudpickle has no 
         if not isinstance(obj, _DEFINITIONS):
             if getattr(type(obj), "_readonly", None) is False and obj._readonly:  # one of pandas' own kinds of arrays
                 return obj.copy().__reduce_ex__(5)
+            if type(obj).__name__ in ("DataFrame", "Series"):
+                return _polars_with_objects(obj) or NotImplemented
             return NotImplemented
         if sent := sent_modules.reduced(obj):
             return sent

@@ -29,7 +29,7 @@ class BufferPickler(Pickler):
         kind = type(obj)
         reduce = _REDUCERS.get(kind.__name__)
         if reduce is not None and kind is getattr(sys.modules.get(reduce[0]), kind.__name__, None):
-            return reduce[1](obj) or NotImplemented
+            return reduce[1](obj) or super().reducer_override(obj)
         return super().reducer_override(obj)
 
 
@@ -80,9 +80,9 @@ def _polars_frame(frame: Any) -> Reduced | None:
 
 
 def _polars_series(series: Any) -> Reduced | None:
-    if series.estimated_size() <= LARGE:
-        return None
     pl = sys.modules["polars"]
+    if series.estimated_size() <= LARGE or series.dtype == pl.Object:
+        return None
     numbers = (pl.Float64, pl.Float32, pl.Int64, pl.Int32, pl.Int16, pl.Int8, pl.UInt64, pl.UInt32, pl.UInt16, pl.UInt8)
     if series.dtype in numbers and not series.null_count() and not any(series.flags.values()):
         return pl.Series, (series.name, series.to_numpy())  # neither way copies

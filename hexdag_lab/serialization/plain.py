@@ -17,8 +17,12 @@ from collections.abc import Callable, Iterable
 from contextlib import suppress
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
+from fractions import Fraction
+from functools import partial
+from ipaddress import IPv4Address, IPv4Interface, IPv4Network, IPv6Address, IPv6Interface, IPv6Network
 from math import prod
 from typing import Any
+from uuid import UUID
 from zoneinfo import ZoneInfo
 
 import numpy as np
@@ -34,10 +38,13 @@ __all__ = ["NotPlain", "dumps", "loads"]
 
 MAX_DEPTH = 100  #: levels of the tree
 MAX_PADDING = 1 << 28  #: bytes; see `_Writer.claimed`
+MAX_FRACTION = 4096  #: bits of its two numbers, since reducing it takes quadratic time
 _HEADER = struct.Struct("<4sQQ")  # the mark, the size of the tree, the size of everything
 _MARK = b"hxp1"
 _ATOMS = frozenset({type(None), bool, float, str})
 _LIBRARIES = {"pandas": plain_pandas.parts, "polars": plain_polars.parts, "scipy": plain_sparse.parts}
+#: What drivers of databases give for ids and addresses. Each is made from its text.
+_OF_TEXT = (UUID, IPv4Address, IPv4Interface, IPv4Network, IPv6Address, IPv6Interface, IPv6Network)
 _DTYPE = re.compile(r"[<>|][biufcSUV][1-9]\d*|[<>][Mm]8(\[([1-9]\d*)?[a-zA-Z]{1,2}\])?|[qQ]")
 
 
@@ -142,7 +149,7 @@ class _Writer:
                 raise refusal(place, f"holds objects of the class {foreign.name}") from None
         try:
             layout = _layout(array.dtype)
-            exact = _dtype(layout) == array.dtype and array.dtype.metadata is None
+            exact = _dtype(layout) == array.dtype and not array.dtype.metadata  # NumPy 1 unpickles dates with {}
         except (TypeError, ValueError):
             exact = False
         if not exact:
@@ -172,6 +179,10 @@ def _parts(value: Any, place: Steps) -> tuple[Any, ...]:
     kind = type(value)
     if kind in _PARTS:
         return _PARTS[kind](value)
+    if kind in _OF_TEXT:
+        return kind.__name__, str(value)
+    if kind is Fraction and _is_short(*value.as_integer_ratio()):
+        return "fraction", *value.as_integer_ratio()
     if kind is ZoneInfo and value.key in zones():
         return "zone", value.key
     if isinstance(value, np.generic) and kind.__module__ == "numpy" and kind is not np.record:
@@ -275,6 +286,20 @@ def _check_text(array: Any) -> None:
             raise ValueError("an array of text is not Unicode")
 
 
+def _is_short(*numbers: int) -> bool:
+    return all(checked(number, int).bit_length() <= MAX_FRACTION for number in numbers)
+
+
+def _fraction(numerator: int, denominator: int) -> Fraction:
+    if not _is_short(numerator, denominator):
+        raise ValueError("a fraction is too long")
+    return Fraction(numerator, denominator)
+
+
+def _from_text(kind: type, text: str) -> Any:
+    return kind(checked(text, str))
+
+
 def _clock(value: datetime | time) -> tuple[Any, ...]:
     zone = NamedPart("the time zone", value.tzinfo)
     return value.fold, value.hour, value.minute, value.second, value.microsecond, zone
@@ -282,6 +307,7 @@ def _clock(value: datetime | time) -> tuple[Any, ...]:
 
 _PARTS: dict[type, Callable[[Any], tuple[Any, ...]]] = {
     int: lambda v: ("int", hex(v)),
+    bytearray: lambda v: ("bytearray", bytes(v)),
     complex: lambda v: ("complex", v.real, v.imag),
     range: lambda v: ("range", v.start, v.stop, v.step),
     Decimal: lambda v: ("decimal", str(v)),
@@ -304,7 +330,9 @@ _BUILDERS: dict[str, Callable[..., Any]] = {
     "frozenset": lambda *items: frozenset(items),
     "dict": lambda keys, *items: dict(zip(checked(keys, list), items, strict=True)),
     "int": lambda text: int(text, 16),
+    "bytearray": lambda data: bytearray(checked(data, bytes)),
     "complex": complex,
+    "fraction": _fraction,
     "decimal": lambda text: Decimal(checked(text, str)),
     "date": date,
     "time": lambda fold, *clock: time(*clock, fold=fold),
@@ -320,6 +348,7 @@ _BUILDERS: dict[str, Callable[..., Any]] = {
     "numpy-str": lambda text: np.str_(checked(text, str)),
     "numpy-bytes": lambda data: np.bytes_(checked(data, bytes)),
     "scalar": lambda array: checked(array, np.ndarray).reshape(())[()],
+    **{kind.__name__: partial(_from_text, kind) for kind in _OF_TEXT},
     **plain_pandas.BUILDERS,
     **plain_polars.BUILDERS,
     **plain_sparse.BUILDERS,

@@ -48,6 +48,10 @@ def parts(value: Any, place: Steps) -> tuple[Any, ...] | None:
         return "period", value.ordinal, value.freqstr
     if kind is pd.Interval:
         return "interval", value.left, value.right, value.closed
+    if kind is pd.DateOffset and not value.kwds.get("weekday"):  # as an interval of Arrow or of a database
+        return "date-offset", value.n, value.normalize, value.kwds
+    if isinstance(value, pd.offsets.BaseOffset):  # as the difference of two periods
+        return "offset", _frequency(value, place)
     return None
 
 
@@ -82,7 +86,7 @@ def _index_parts(index: Any, place: Steps) -> tuple[Any, ...] | None:
         levels = (NamedPart(f"level {number}", level) for number, level in enumerate(index.levels))
         return "multi-index", NamedPart("the names", list(index.names)), list(index.codes), *levels
     if kind in (pd.DatetimeIndex, pd.TimedeltaIndex):
-        return "index", _values(index), name, _frequency(index, place)
+        return "index", _values(index), name, _frequency(index.freq, place)
     if kind in (pd.Index, pd.CategoricalIndex, pd.IntervalIndex, pd.PeriodIndex):
         return "index", _values(index), name, None
     return None
@@ -94,13 +98,13 @@ def _zone_part(zone: Any) -> NamedPart:
     return NamedPart("the time zone", zone.zone if is_pytz else zone)
 
 
-def _frequency(times: Any, place: Steps) -> str | None:
-    if times.freq is None:
+def _frequency(offset: Any, place: Steps) -> str | None:
+    if offset is None:
         return None
     with suppress(ValueError):
-        if _offset(times.freqstr) == times.freq:
-            return str(times.freqstr)
-    raise refusal(place, f"has the frequency {times.freq!r}, which has no name such as 'D' or 'MS'")
+        if _offset(offset.freqstr) == offset:
+            return str(offset.freqstr)
+    raise refusal(place, f"has the frequency {offset!r}, which has no name such as 'D' or 'MS'")
 
 
 def _offset(name: str) -> Any:
@@ -187,7 +191,10 @@ def _nullable(values: Any, missing: Any) -> Any:
 
 def _strings(texts: Any, storage: str, nullable: bool) -> Any:
     pd = _pandas()
-    dtype = pd.StringDtype(checked(storage, str), **({} if nullable else {"na_value": np.nan}))
+    if nullable or storage == "pyarrow_numpy":  # so pandas 2.1 and 2.2 call texts with NaN, and take no `na_value`
+        dtype = pd.StringDtype(checked(storage, str))
+    else:
+        dtype = pd.StringDtype(checked(storage, str), na_value=np.nan)
     return pd.array(np.array(checked_texts(texts), object), dtype=dtype)
 
 
@@ -200,6 +207,11 @@ def _in_zone(moments: Any, zone: tzinfo | str | None) -> Any:
 def _periods(ordinals: Any, frequency: str) -> Any:
     pd = _pandas()
     return pd.arrays.PeriodArray(checked_vector(ordinals, "i"), dtype=pd.PeriodDtype(checked(frequency, str)))
+
+
+def _date_offset(count: int, normalize: bool, steps: Any) -> Any:
+    numbers = {unit: checked(number, int, float, np.integer) for unit, number in checked(steps, dict).items()}
+    return _pandas().DateOffset(checked(count, int), checked(normalize, bool), **numbers)
 
 
 def _intervals(left: Any, right: Any, closed: str) -> Any:
@@ -224,5 +236,7 @@ BUILDERS: dict[str, Callable[..., Any]] = {
     "timestamp": lambda moment, zone: _in_zone(_pandas().Timestamp(checked(moment, np.datetime64)), zone),
     "duration": lambda length: _pandas().Timedelta(checked(length, np.timedelta64)),
     "period": lambda ordinal, name: _pandas().Period(ordinal=checked(ordinal, int), freq=checked(name, str)),
+    "offset": _offset,
+    "date-offset": _date_offset,
     "interval": lambda left, right, closed: _pandas().Interval(left, right, checked(closed, str)),
 }

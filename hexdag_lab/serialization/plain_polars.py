@@ -7,10 +7,14 @@ from decimal import Decimal
 from importlib import import_module
 from typing import Any
 
+import numpy as np
+
 from .plain_parts import NamedPart, Steps, checked, checked_texts, checked_vector, checked_zone, label, refusal, zones
 
 _NUMBERS = {"Boolean", "Float32", "Float64", *(f"{sign}Int{bits}" for sign in ("", "U") for bits in (8, 16, 32, 64))}
+_WIDE_NUMBERS = {"Int128", "UInt128"}  #: NumPy has no such numbers, so they go as text
 _TIMES = {"Date", "Datetime", "Duration", "Time"}
+_MAX_DIGITS = 38  #: of a decimal
 _MAX_GAP_ITEMS = 1000  #: a gap in a column of arrays takes the memory of a whole array
 
 
@@ -25,10 +29,22 @@ def parts(value: Any, place: Steps) -> tuple[Any, ...] | None:
         )
     if type(value) is not pl.Series:
         return None
-    dtype, kind = value.dtype, type(value.dtype).__name__
-    if kind in ("String", "Enum") or (kind == "Categorical" and dtype == pl.Categorical()):
+    dtype, kind = value.dtype, value.dtype.base_type().__name__
+    if kind in ("String", "Enum"):
         categories = dtype.categories.to_list() if kind == "Enum" else []
         return "polars-text", value.name, value.to_list(), kind, categories
+    if kind == "Categorical":
+        return "polars-categorical", value.cast(pl.String), *_categories(dtype)
+    if kind in _WIDE_NUMBERS:
+        return "polars-cast", value.cast(pl.String), kind
+    if kind == "Float16":
+        return "polars-cast", value.cast(pl.Float32), kind
+    if kind == "Map":
+        return "polars-map", value.map.entries()
+    if isinstance(dtype, getattr(pl, "BaseExtension", ())):  # as a column of UUIDs from Arrow or Parquet
+        return "polars-extension", value.ext.storage(), dtype.ext_name(), dtype.ext_metadata()
+    if kind == "Object":
+        return "polars-any", value.name, np.fromiter(value.to_list(), object, len(value))
     if kind in ("Decimal", "Binary", "Null"):
         digits = (dtype.precision, dtype.scale) if kind == "Decimal" else ()
         return "polars-objects", value.name, value.to_list(), kind, digits
@@ -44,13 +60,23 @@ def parts(value: Any, place: Steps) -> tuple[Any, ...] | None:
     return "polars-numbers", value.name, numbers, missing, kind, unit, zone
 
 
+def _categories(dtype: Any) -> tuple[Any, ...]:
+    """What tells one categorical type from another: its named set of categories, or in older releases its order."""
+    if not hasattr(dtype, "categories"):
+        return (dtype.ordering,)
+    categories = dtype.categories
+    return categories.name(), categories.namespace(), str(categories.physical())
+
+
 def _list_parts(column: Any, width: int | None) -> tuple[Any, ...]:
     """A column of lists, as all of their items and the length of each. A gap has the length -1."""
     lists = column if width is None else column.arr.to_list()
     lengths = lists.list.len().cast(_polars().Int64).fill_null(-1)
     filled = lists.filter(lengths > 0)  # `explode` would give the others an item
     items = filled.explode() if len(filled) else _polars().Series(dtype=lists.dtype.inner)
-    return "polars-lists", column.name, items, lengths.to_numpy(), width
+    gap_items = 0 if width is None else width * column.null_count()
+    padding = range(gap_items if gap_items > _MAX_GAP_ITEMS else 0)  # a range takes a byte for each of its items
+    return "polars-lists", column.name, items, lengths.to_numpy(), width, *([padding] if padding else [])
 
 
 def _polars() -> Any:
@@ -72,6 +98,39 @@ def _text(name: str, texts: Any, kind: str, categories: Any) -> Any:
     return pl.Series(checked(name, str), checked_texts(texts), pl.String).cast(dtype)
 
 
+def _categorical(texts: Any, *options: str) -> Any:
+    pl = _polars()
+    if len(checked_texts(list(options))) == 1:
+        return checked(texts, pl.Series).cast(pl.Categorical(*options))
+    name, namespace, codes = options
+    physical = {"UInt8": pl.UInt8, "UInt16": pl.UInt16, "UInt32": pl.UInt32}[codes]
+    return checked(texts, pl.Series).cast(pl.Categorical(pl.Categories(name, namespace, physical) if name else None))
+
+
+def _cast(column: Any, kind: str) -> Any:
+    pl = _polars()
+    if kind not in (*_WIDE_NUMBERS, "Float16"):
+        raise ValueError("a dtype is unknown")
+    return checked(column, pl.Series).cast(getattr(pl, kind))
+
+
+def _map(entries: Any) -> Any:
+    pl = _polars()
+    key, value = checked(entries, pl.Series).dtype.inner.fields
+    return entries.cast(pl.Map(key.dtype, value.dtype))
+
+
+def _extension(column: Any, name: str, metadata: str | None) -> Any:
+    pl = _polars()
+    dtype = pl.Extension(checked(name, str), checked(column, pl.Series).dtype, checked(metadata, str, type(None)))
+    return column.ext.to(dtype)
+
+
+def _any_objects(name: str, items: Any) -> Any:
+    pl = _polars()
+    return pl.Series(checked(name, str), checked_vector(items, "O").tolist(), pl.Object)
+
+
 def _numbers(name: str, numbers: Any, missing: Any, kind: str, unit: str | None, zone: str | None) -> Any:
     pl = _polars()
     if not checked_vector(numbers, "biuf").dtype.isnative:
@@ -90,10 +149,17 @@ def _objects(name: str, items: Any, kind: str, digits: Any) -> Any:
     item_type = {"Decimal": Decimal, "Binary": bytes, "Null": type(None)}[kind]
     if not {item_type, type(None)}.issuperset(map(type, checked(items, list))):
         raise ValueError("a column holds values of another type")
-    if kind == "Decimal":  # as text, because Polars would write out all digits of 1E+999999999
-        texts = [None if item is None else str(item) for item in items]
+    if kind == "Decimal":
+        texts = [None if item is None else _digits(item) for item in items]
         return pl.Series(checked(name, str), texts, pl.String).cast(pl.Decimal(*checked(digits, tuple)))
     return pl.Series(checked(name, str), items, getattr(pl, kind))
+
+
+def _digits(number: Decimal) -> str:
+    """Write a decimal without an exponent, since older releases of Polars cannot read 0E-10."""
+    if abs(number.adjusted()) > _MAX_DIGITS:  # 1E+999999999 would fill the memory
+        raise ValueError("a decimal has too many digits")
+    return f"{number:f}"
 
 
 def _struct(name: str, fields: Any, missing: Any) -> Any:
@@ -104,12 +170,13 @@ def _struct(name: str, fields: Any, missing: Any) -> Any:
     return pl.select(pl.when(pl.Series(~missing)).then(column).alias(name)).to_series()
 
 
-def _lists(name: str, items: Any, lengths: Any, width: int | None) -> Any:
+def _lists(name: str, items: Any, lengths: Any, width: int | None, padding: range = range(0)) -> Any:
     pl = _polars()
     counts = checked_vector(lengths, "i").clip(0)
     if counts.max(initial=0) > len(checked(items, pl.Series)) or counts.sum() != len(items):
         raise ValueError("the lengths do not fit their lists")
-    if width is not None and checked(width, int) * len(lengths) > len(items) + _MAX_GAP_ITEMS:
+    room = len(items) + len(checked(padding, range)) + _MAX_GAP_ITEMS
+    if width is not None and checked(width, int) * len(lengths) > room:
         raise ValueError("it claims more items than it has bytes")
     ends = counts.cumsum().tolist()
     rows = [
@@ -132,6 +199,11 @@ def _without_panics(build: Callable[..., Any]) -> Callable[..., Any]:
 BUILDERS: dict[str, Callable[..., Any]] = {
     "polars-frame": _without_panics(_frame),
     "polars-text": _without_panics(_text),
+    "polars-categorical": _without_panics(_categorical),
+    "polars-cast": _without_panics(_cast),
+    "polars-map": _without_panics(_map),
+    "polars-extension": _without_panics(_extension),
+    "polars-any": _without_panics(_any_objects),
     "polars-objects": _without_panics(_objects),
     "polars-struct": _without_panics(_struct),
     "polars-lists": _without_panics(_lists),

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import suppress
 from typing import Any
 
 from hexdag_lab.core.base.canon import digest
@@ -12,8 +13,10 @@ from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.code.identity.full_digest import FullDigest
 from hexdag_lab.core.dag.code.identity.reading import Reading
-from hexdag_lab.core.dag.code.references import reachable
+from hexdag_lab.core.dag.code.references import module_of, reachable
 from hexdag_lab.core.runs.value import ValueRef
+from hexdag_lab.pickling.settings.library_globals import is_vendored
+from hexdag_lab.serialization import values
 
 LARGE = 2**20  #: bytes; a larger input is only compared after a cell that names it, so that syncs stay fast
 MOST_VALUES = 100_000  #: that are searched for such an input
@@ -65,8 +68,19 @@ class LiveInputs:
 
 def value_digest(value: Any) -> bytes:
     """The digest that a constant would have. Pickles of an unchanged value can differ."""
-    walk = FullDigest(value, Reading())
-    return digest(walk.refer(value), *walk.described())
+    walk = _ValueDigest(value, Reading())
+    parts = [walk.refer(value), *walk.described()]
+    if not walk.known:  # the walk has missed a part, such as the last rows of a long column of dates or UUIDs
+        with suppress(SchemaError):
+            parts.append(values.measured(value)[1].encode())
+    return digest(*parts)
+
+
+class _ValueDigest(FullDigest):
+    """Takes a package from `pip install --target` for a library. Reading pandas as the user's code takes minutes."""
+
+    def is_own(self, value: Any) -> bool:
+        return super().is_own(value) and not is_vendored(module_of(value))
 
 
 def _named(words: Iterable[str], namespace: dict[str, Any]) -> Iterator[Any]:

@@ -4,7 +4,7 @@ What `serialization.plain` can write stays as it is. Its near relatives become t
 
     a figure, axes or a grid of seaborn                            an `hx.Picture`
     a `Counter`, a dataclass, a named tuple, a result of SciPy     a dict
-    a dtype                                                        its name
+    a dtype, a path                                                its name
     a table, column or scalar of pyarrow                           that of pandas or Python
 
 A library is only looked at if the code has imported it.
@@ -19,12 +19,14 @@ from contextlib import suppress
 from dataclasses import fields, is_dataclass
 from datetime import UTC, datetime, timezone
 from enum import Enum
-from fractions import Fraction
 from importlib import import_module
+from pathlib import PurePath
+from types import SimpleNamespace
 from typing import Any
 from zoneinfo import ZoneInfo
 
 import numpy as np
+from pydantic import BaseModel
 
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.base.wording import size
@@ -40,17 +42,23 @@ _WHAT_TO_RETURN = (
     "In place of a Plotly chart, draw one with Matplotlib"
 )
 _ATOMS = frozenset({type(None), bool, int, float, str, bytes})
+_MAX_EXACT_FLOAT = 2**53  #: above it, a float skips whole numbers
 
 
 def encode_result(value: Any) -> bytes:
     """Raises `SchemaError`, with what to return instead, if the value is not plain data or is too large."""
     _check_size(values.rough_size(value) or 0)  # before anything is copied
     try:
-        data = plain.dumps(_Converter().convert(value, 0))
+        data = plain.dumps(to_plain(value))
     except plain.NotPlain as error:
         raise SchemaError(f"the result cannot leave the sandbox, because {error}. {_WHAT_TO_RETURN}") from None
     _check_size(len(data))
     return data
+
+
+def to_plain(value: Any, pictures: dict[Any, Picture] | None = None) -> Any:
+    """Return the closest plain value. Each figure in it is added to `pictures`, with the picture that it has become."""
+    return _Converter({} if pictures is None else pictures).convert(value, 0)
 
 
 def _check_size(count: int) -> None:
@@ -62,8 +70,8 @@ def _check_size(count: int) -> None:
 class _Converter:
     """Converts one result. What it does not know stays as it is, so that the refusal can name its place."""
 
-    def __init__(self) -> None:
-        self._pictures: dict[Any, Picture] = {}  # by figure, which is drawn once for all of its axes
+    def __init__(self, pictures: dict[Any, Picture]) -> None:
+        self._pictures = pictures  # by figure, which is drawn once for all of its axes
 
     def convert(self, value: Any, depth: int) -> Any:
         if type(value) in _ATOMS:
@@ -75,7 +83,7 @@ class _Converter:
                 self._pictures[figure] = Picture.from_figure(figure)
             return self._pictures[figure]
         if (items := _named_items(value)) is not None:
-            return {self._key(key, depth + 1): self.convert(item, depth + 1) for key, item in items.items()}
+            return self._dict(items, depth)
         if isinstance(value, set | frozenset):
             return self._key(value, depth)
         if isinstance(value, tuple):
@@ -84,17 +92,25 @@ class _Converter:
             return [self.convert(item, depth + 1) for item in value]
         if isinstance(value, np.ndarray):
             return self._array(value, depth)
+        if isinstance(value, np.record):
+            return tuple(self.convert(item, depth + 1) for item in value)
         return self._of_library(value, depth)
 
     def _of_library(self, value: Any, depth: int) -> Any:
-        match _library_of(value):
-            case "pandas":
-                return self._of_pandas(value, depth)
-            case "pyarrow":
-                return self._of_pyarrow(value, depth)
-            case "polars":
-                return _of_polars(value)
+        libraries = {_library_of(kind) for kind in type(value).__mro__}  # a user's table may be of a subclass
+        if "pandas" in libraries:
+            return self._of_pandas(value, depth)
+        if "pyarrow" in libraries:
+            return self._of_pyarrow(value, depth)
+        if "polars" in libraries:
+            return _of_polars(value)
         return _scalar(value)
+
+    def _dict(self, items: Mapping[Any, Any], depth: int) -> dict[Any, Any]:
+        converted = {self._key(key, depth + 1): self.convert(item, depth + 1) for key, item in items.items()}
+        if len(converted) < len(items):
+            raise plain.NotPlain("two keys of a dict are the same as plain data; use texts as keys")
+        return converted
 
     def _key(self, value: Any, depth: int) -> Any:
         """Like `convert`, for a set, one of its items, or a key. A named tuple must not become a dict there."""
@@ -105,10 +121,10 @@ class _Converter:
 
     def _array(self, array: Any, depth: int) -> Any:
         if isinstance(array, np.ma.MaskedArray):
-            array = array.astype(float).filled(np.nan) if array.dtype.kind in "biuf" else np.array(array.tolist())
+            array = _with_gaps(array)
         array = np.asarray(array)  # a matrix, or an array of records
-        if array.dtype.kind == "T":  # texts of any length
-            array = array.astype(object)
+        if array.dtype.hasobject:  # also texts of any length, and records with objects
+            array = array.astype(object, copy=False)
         if array.dtype != object or _ATOMS.issuperset(map(type, array.flat)):
             return array
         items = (self.convert(item, depth + 1) for item in array.flat)
@@ -126,14 +142,18 @@ class _Converter:
             return self._column(value, depth)
         if isinstance(value, pd.Series):
             column = self._column(value.array, depth)
-            return pd.Series(column, self._index(value.index, depth), column.dtype, value.name, copy=False)
+            name = self._key(value.name, depth + 1)
+            series = pd.Series(column, self._index(value.index, depth), column.dtype, name, copy=False)
+            series.attrs = self.convert(value.attrs, depth + 1)
+            return series
         if isinstance(value, pd.DataFrame):
             return self._frame(value, depth)
         return _scalar(value)
 
-    def _frame(self, frame: Any, depth: int) -> Any:
+    def _frame(self, table: Any, depth: int) -> Any:
         pd = sys.modules["pandas"]
-        frame = frame.copy(deep=False)
+        frame = pd.DataFrame(table.copy(deep=False))
+        frame.attrs = self.convert(table.attrs, depth + 1)
         for position, dtype in enumerate(frame.dtypes):
             if not isinstance(dtype, np.dtype) or dtype.kind == "O":
                 column = self._column(frame.iloc[:, position].array, depth)
@@ -158,7 +178,7 @@ class _Converter:
         """Return an array of pandas as one of pandas or numpy that is plain."""
         pd, dtype = sys.modules["pandas"], array.dtype
         if isinstance(dtype, pd.ArrowDtype):
-            return self._column(_arrow_to_pandas(array.__arrow_array__()).array, depth + 1)
+            return self._column(_arrow_column(array.__arrow_array__()), depth + 1)
         if isinstance(dtype, pd.CategoricalDtype):
             categories = self._index(array.categories, depth + 1)
             return pd.Categorical.from_codes(array.codes, categories, array.ordered)
@@ -172,20 +192,35 @@ class _Converter:
         if isinstance(value, pa.Scalar):
             return self.convert(value.as_py(), depth + 1)
         if isinstance(value, pa.Array | pa.ChunkedArray | pa.Table | pa.RecordBatch):
-            return self.convert(_arrow_to_pandas(value), depth + 1)
+            table = value.to_pandas(types_mapper=import_module("pandas").ArrowDtype)  # this changes no value
+            return self.convert(table, depth + 1)
         return str(value) if isinstance(value, pa.DataType | pa.Schema) else value
 
 
-def _arrow_to_pandas(data: Any) -> Any:
-    """Whole numbers and truth values get nullable types, since a gap would turn them into floats or objects."""
-    pd, pa = import_module("pandas"), sys.modules["pyarrow"]
+def _with_gaps(array: Any) -> Any:
+    """Return a masked array with NaN or NaT for what is masked, or with None if that would change another value."""
+    kind = array.dtype.kind
+    if array.dtype.names is not None:  # records are masked field by field
+        return np.fromiter(array.ravel().tolist(), object, array.size).reshape(array.shape)
+    if not np.ma.is_masked(array):
+        return array.data
+    if kind in "fcmM":
+        return array.filled(np.array("NaT" if kind in "mM" else "NaN").astype(array.dtype))
+    if kind in "iu" and (np.abs(array.compressed().astype(float)) < _MAX_EXACT_FLOAT).all():
+        return array.astype(float).filled(np.nan)
+    return np.where(array.mask, np.array(None), array.data.astype(object))
 
-    def nullable(kind: Any) -> Any:
-        if pa.types.is_integer(kind):
-            return pd.api.types.pandas_dtype(str(kind).replace("uint", "UInt").replace("int", "Int"))
-        return pd.BooleanDtype() if pa.types.is_boolean(kind) else None
 
-    return data.to_pandas(types_mapper=nullable)
+def _arrow_column(column: Any) -> Any:
+    """Return a column of Arrow as an array of pandas. With a gap, `to_pandas` alone turns whole numbers into floats."""
+    pd, pa, kind = sys.modules["pandas"], sys.modules["pyarrow"], column.type
+    if pa.types.is_integer(kind) or pa.types.is_boolean(kind):
+        nullable_type = pd.array(np.empty(0, kind.to_pandas_dtype())).dtype
+        return column.to_pandas(types_mapper={kind: nullable_type}.get).array
+    is_foreign = isinstance(kind, pa.BaseExtensionType) and not kind.extension_name.startswith("pandas.")
+    if kind.num_fields or is_foreign:  # lists, structs and maps have fields
+        return pd.arrays.NumpyExtensionArray(np.fromiter(column.to_pylist(), object, len(column)))
+    return column.to_pandas().array
 
 
 def _of_polars(value: Any) -> Any:
@@ -196,8 +231,8 @@ def _of_polars(value: Any) -> Any:
     return str(value) if is_dtype else value
 
 
-def _library_of(value: Any) -> str:
-    return str(type(value).__module__).partition(".")[0]
+def _library_of(kind: type) -> str:
+    return str(kind.__module__).partition(".")[0]
 
 
 def _is_plain(value: Any) -> bool:
@@ -222,15 +257,18 @@ def _named_items(value: Any) -> Mapping[Any, Any] | None:
     """Return the items of a mapping, or the fields of a record; None for any other value."""
     if isinstance(value, Mapping):
         return value
+    is_of_scipy = _library_of(type(value)) == "scipy"
     if isinstance(value, tuple) and hasattr(value, "_asdict"):
         items = value._asdict()
     elif is_dataclass(value) and not isinstance(value, type | Picture):
         items = {field.name: getattr(value, field.name) for field in fields(value)}
-    elif _library_of(value) == "scipy" and type(value).__name__.endswith("Result"):
+    elif isinstance(value, BaseModel):
+        items = dict(value)
+    elif isinstance(value, SimpleNamespace) or (is_of_scipy and type(value).__name__.endswith("Result")):
         items = vars(value)
     else:
         return None
-    if _library_of(value) != "scipy":
+    if not is_of_scipy:
         return dict(items)
     return {name: item for name, item in items.items() if not name.startswith("_")}
 
@@ -240,8 +278,12 @@ def _scalar(value: Any) -> Any:
         return str(value)
     if isinstance(value, Enum):
         return value.value if type(value.value) in _ATOMS else value.name
-    if isinstance(value, Fraction):
-        return float(value)
+    if isinstance(value, PurePath):  # a path from an agent must not pass for one that a person has given
+        return str(value)
+    if isinstance(value, str) and not isinstance(value, np.str_):
+        return str.__str__(value)
+    if isinstance(value, memoryview):
+        return value.tobytes()
     if isinstance(value, datetime) and value.tzinfo is not None and not _is_plain(value):
         return value.astimezone(_named_zone(value.tzinfo) or UTC)
     return value
