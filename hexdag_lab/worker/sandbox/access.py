@@ -25,6 +25,9 @@ from .servers import PREFIX
 MOST_SEARCHED = 250_000  #: entries below one folder that are searched for links or for code
 LAB_FOLDER = ".hexdag"
 _OF_A_PREFIX = ("bin", "include", "lib", "lib64", "libexec", "share", "pyvenv.cfg", "ssl/cacert.pem", "ssl/cert.pem")
+#: People put keys into these: the variables of a kernel spec, Jupyter's tokens, and exports in an activation script.
+_PRIVATE_IN_A_PREFIX = """share/jupyter share/jupyterhub share/keyrings share/python_keyring bin/*activate
+bin/[aA]ctivate[._]* lib/R/etc/Renviron.site"""
 _SYSTEM = """/bin /lib /lib64 /etc/alternatives /etc/fonts /etc/ld.so.cache /etc/localtime /etc/mime.types
 /etc/os-release /etc/timezone /etc/matplotlibrc /dev/random /dev/urandom /dev/zero /proc/cpuinfo /proc/loadavg
 /proc/meminfo /proc/stat /sys/devices/system/cpu /sys/devices/system/node /sys/fs/cgroup /sys/kernel/mm
@@ -46,9 +49,8 @@ def installation() -> tuple[str, ...]:
 @cache
 def _installation(search_path: tuple[str, ...]) -> tuple[str, ...]:
     """The paths of Python, its packages and the system. A prefix may be a project, so only its usual folders count."""
-    prefixes = (sys.prefix, sys.base_prefix, sys.base_exec_prefix, "/usr", "/usr/local")
     packages = list(filter(is_installation, search_path))
-    paths = [str(Path(prefix, name)) for prefix in prefixes for name in _OF_A_PREFIX]
+    paths = [str(Path(prefix, name)) for prefix in _prefixes() for name in _OF_A_PREFIX]
     paths += [*_SYSTEM.split(), *_CERTIFICATES.split(), sys.executable, *packages, str(PACKAGE)]
     for folder in packages:  # uv can install a package as links into its cache
         links = filter(Path.is_symlink, Path(folder).glob("*.dist-info/WHEEL"))
@@ -56,6 +58,17 @@ def _installation(search_path: tuple[str, ...]) -> tuple[str, ...]:
     libraries = os.environ.get("LD_LIBRARY_PATH", "").split(os.pathsep)
     paths += [folder for folder in libraries if Path(folder).is_absolute() and Path(folder).name.startswith("lib")]
     return tuple(dict.fromkeys(os.path.realpath(path) for path in paths if Path(path).exists()))
+
+
+def _prefixes() -> tuple[str, ...]:
+    return sys.prefix, sys.base_prefix, sys.base_exec_prefix, "/usr", "/usr/local"
+
+
+def _private_files() -> frozenset[str]:
+    """Return what may hold keys, although it is among the files of an installation."""
+    patterns = _PRIVATE_IN_A_PREFIX.split()
+    paths = [path for prefix in set(_prefixes()) for pattern in patterns for path in Path(prefix).glob(pattern)]
+    return frozenset(map(os.path.realpath, paths))
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,7 +96,8 @@ class ReadablePaths:
         """Resolve the paths of a `Sandbox`, which are relative to `directory`. This searches their folders."""
         editable = _editable()
         code = frozenset(file for folder in editable.values() for file in _modules_in(folder))
-        readable = cls((), frozenset(), frozenset(installation()), editable, code).with_files(read, directory)
+        readable = cls((), frozenset(), frozenset(installation()), editable, code, _private_files())
+        readable = readable.with_files(read, directory)
         return replace(readable, allowed=_with_link_targets(readable.allowed))
 
     def with_files(self, paths: Iterable[str], directory: str) -> ReadablePaths:
@@ -98,7 +112,8 @@ class ReadablePaths:
         temporary = Path(tempfile.gettempdir()).resolve()
         if not self.allowed.isdisjoint(lineage(str(temporary))):  # labs keep secrets there, and attempts their files
             labs += map(str, temporary.glob("hexdag-*"))
-        return replace(self, hidden=frozenset(os.path.realpath(p) for p in (*paths, *labs) if os.path.lexists(p)))
+        hidden = (os.path.realpath(path) for path in (*paths, *labs) if os.path.lexists(path))
+        return replace(self, hidden=self.hidden.union(hidden))
 
     def covers(self, path: str) -> bool:
         """Return whether a file can be read, however its absolute path is spelled."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import os
 import platform
 import struct
@@ -48,7 +49,7 @@ def obstacle() -> str:
         landlock.version()
     except OSError as error:
         text = f"this kernel or container does not offer Landlock ({error.strerror})"
-        return f"{text}; use Linux 5.13 or later with landlock in its lsm= list, {_OTHERWISE}"
+        return f"{text}; {_how_to_get_landlock(error)}, {_OTHERWISE}"
     tried = subprocess.run(
         command(__name__, "_try"), stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False
     )
@@ -56,6 +57,21 @@ def obstacle() -> str:
         said = tried.stderr.strip().rpartition("\n")[2] or f"exit code {tried.returncode}"
         return f"a process cannot confine itself here ({said}); allow Landlock and seccomp filters, {_OTHERWISE}"
     return ""
+
+
+def remedy(obstacle: str) -> str:
+    """Return the fix that an obstacle names, without the offer to run the code unconfined."""
+    return obstacle.rpartition("; ")[2].removesuffix(f", {_OTHERWISE}")
+
+
+def _how_to_get_landlock(error: OSError) -> str:
+    """The errors are those of https://docs.kernel.org/userspace-api/landlock.html#kernel-support."""
+    if error.errno == errno.EOPNOTSUPP:  # the kernel has it, but has booted without it
+        return "switch it on: boot with lsm=landlock,… followed by the list in /sys/kernel/security/lsm"
+    allow_calls = "let the container's seccomp profile allow the landlock_* calls"
+    if error.errno == errno.ENOSYS:  # some containers give this answer for calls that they do not know
+        return f"use Linux 5.13 or later, built with Landlock and with landlock in its lsm= list, and {allow_calls}"
+    return allow_calls
 
 
 def _try() -> None:
