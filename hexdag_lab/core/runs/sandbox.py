@@ -151,7 +151,7 @@ _DENIED = {
 _WITHOUT_OPTION = {
     "write": "write to a relative path or to tempfile.gettempdir(), as hx.Sandbox(read=…) allows only reading",
     "socket": "no sandbox allows Unix sockets, so use that service in a node that the study does not run",
-    "lab": "the lab's own files stay unreadable in every sandbox",
+    "lab": "the lab's own files stay unreadable in every sandbox, as do kernel specs and activation scripts",
     "output": "a node above has written that, and the nodes of an experiment share no files, so return its content",
 }
 

@@ -105,7 +105,8 @@ class Scratch:
         node, agent = self._task.node, self._task.proposer
         cause = obstacle.partition("; ")[0]
         text = f"{node} needs a sandbox for the code of {agent}, and worker {self._services.worker} has none: {cause}"
-        fix = f"Use workers on Linux 5.13 or later, or add {agent} with sandbox=False, which runs its code unconfined"
+        remedy = confine.remedy(obstacle)
+        fix = f"{remedy[:1].upper()}{remedy[1:]}, or add {agent} with sandbox=False, which runs its code unconfined"
         if self._computation.is_answered:  # an answer keeps its sandbox
             fix += f". Then ask for a new answer: {steer_call(self._task.run, node, 'Answer again')}"
         raise NoRetry(SandboxFault(f"{text}. {fix}"))
