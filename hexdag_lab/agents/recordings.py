@@ -109,6 +109,13 @@ class Tape:
         matches = own_rows or matches
         return matches[min(played, len(matches) - 1)].answer
 
+    def predates(self, turn: AnswerTurn) -> bool:
+        """Whether release 0.11 may have made it without this turn. An agent that was never asked has left no file."""
+        rows = self._rows() if self.path.exists() else []
+        has_old_rows = any(row.turn is None for row in rows)
+        has_turn = any(row.turn == turn.key for row in rows)
+        return not rows or (has_old_rows and not has_turn)
+
     def _rows(self) -> list[_TapeRow]:
         try:
             lines = re.split(r"\r\n?|\n", read_text(self.path))  # `splitlines` also splits inside an answer, at U+2028

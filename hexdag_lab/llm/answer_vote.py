@@ -11,6 +11,7 @@ from hexdag_lab.agents.answers import AnswerBallot
 from hexdag_lab.agents.data_text import pictures_in, value_text
 from hexdag_lab.agents.model_config import Mind, ModelQuestion
 from hexdag_lab.agents.prompt_context import framed_lines, framed_whole
+from hexdag_lab.agents.recordings import Tape
 from hexdag_lab.agents.shown_pictures import ShownPicture
 from hexdag_lab.agents.whole_inputs import WholeInputs
 from hexdag_lab.core.base.secrets import masked_words
@@ -43,6 +44,10 @@ async def vote_on_answer(mind: Mind, context: Context) -> Ballot:
     if answer.hidden:  # a function of the user's may hand its vote to a model
         return Ballot("abstain", f"a model may not read this answer, because {answer.hidden[0]} has preview=False")
     state, author = context.run.state, context.proposal.by
+    input_names = tuple(answer_in(state.proposals[context.proposal.id]).inputs)
+    turn = AnswerTurn("vote", answer.question, input_names, answer.notes, answer.number)
+    if not answer.source and mind.rehearse is not None and Tape(mind.rehearse).predates(turn):
+        return Ballot("abstain", f"{mind.rehearse} has no vote on words without code, which 0.11 did not review")
     result_text, pictures = await asyncio.to_thread(_read_result, answer)
     parts = {"The inputs": answer.inputs, "The code": answer.source, "Its result": result_text}
     if not answer.source:
@@ -58,7 +63,6 @@ async def vote_on_answer(mind: Mind, context: Context) -> Ballot:
     if not answer.source:
         prompt.append(NO_CODE)
     prompt.append(f"The words:\n{framed_whole(answer.words, author)}")
-    input_names = tuple(answer_in(state.proposals[context.proposal.id]).inputs)
     question = ModelQuestion(
         "vote",
         context.proposal.id,
@@ -69,7 +73,7 @@ async def vote_on_answer(mind: Mind, context: Context) -> Ballot:
         called=context.called,
         link=link_of(context),
         pictures=pictures,
-        answer_turn=partial(AnswerTurn, "vote", answer.question, input_names, answer.notes, answer.number),
+        answer_turn=lambda: turn,
     )
     ballot: AnswerBallot = await ask_about(mind, question, WholeInputs(parts), _log.warning, ask_once)
     return ballot.ballot()
