@@ -210,9 +210,17 @@ def busy_lab(store: str, verb: str) -> Iterator[tuple[hx.Lab, hx.Run]]:
             until(lambda: is_quiet(run))
             run.propose(run.dag.add_node(extra.as_node("refused")), by="bot").vote("dana", "reject")
             run.propose(run.dag.add_node(extra.as_node("more", depth=2)), by="bot")
-        if verb == "resume":
-            run.pause()
+        prepare(run, verb)
         yield lab, run
+
+
+def prepare(run: hx.Run, verb: str) -> None:
+    """Give an action something to take back."""
+    if verb == "resume":
+        run.pause()
+    if verb in ("remove_note", "remove-notes"):
+        run.steer("broken", "try harder", by="orchestrator-person").vote("dana", "approve")
+        until(lambda: run.state.nodes["broken"].notes.given and is_quiet(run))
 
 
 def busy_queue(lab: hx.Lab, verb: str) -> hx.Queue:
@@ -295,6 +303,7 @@ ON_A_PAGE: dict[str, list[dict[str, Any]]] = {
     "rewind": [{"run": "r", "node": "fit", "item": None, "step": ""}],
     "tell": [{"agent": "planner", "text": "hello"}],
     "send_note": [{"node": "broken", "text": "try harder"}],
+    "remove_note": [{"node": "broken", "text": "try harder"}],
     "answer": [ANSWER],
     "rate": [{"key": "T0", "value": "good"}],
     "case": [{"verb": "cancel", "key": "T1"}],
@@ -373,6 +382,7 @@ IN_A_TERMINAL = {
     "test": ["r/p1"],
     "tell": ["r planner hello --pool inline"],
     "steer": ["r broken harder --pool inline"],
+    "remove-notes": ["r broken --pool inline"],
     "judge": ["r/p3 good"],
     "answer": ["r/ok.1 yes"],
     "add": ["r new.csv --key id"],

@@ -1,15 +1,19 @@
-"""`Run.steer`: a person's note for a node."""
+"""`Run.steer` and `Run.remove_notes`: a person's notes for a node."""
 
 from __future__ import annotations
 
 from contextlib import suppress
 from dataclasses import replace
 
-from hexdag_lab.core.base.errors import UnknownNode
+from hexdag_lab.core.base.errors import Refused, UnknownNode
 from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.safe_text import safe
+from hexdag_lab.core.base.secrets import masked_words
+from hexdag_lab.core.base.wording import listed
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.notes import NodeNote, NoteChange
+from hexdag_lab.core.machine.explain.notes import excerpt
 from hexdag_lab.core.machine.explain.turns import why_no_plan
 from hexdag_lab.core.machine.proposals.apply_proposal import missing_votes
 from hexdag_lab.core.machine.state import RunState
@@ -26,6 +30,25 @@ def with_note(dag: Dag, node: str, text: str) -> Changeset:
     if not isinstance(text, str):
         raise TypeError(f"the note must be text, not {type(text).__name__}")
     return replace(Changeset.on(dag), notes=FrozenDict({node: NoteChange((NodeNote(text),))}))
+
+
+def without_notes(state: RunState, node: str, text: str | None) -> Changeset:
+    """Return the change that removes a node's notes with this text, or else all."""
+    if not isinstance(text, str | None):
+        raise TypeError(f"text must be the text of a note, not {type(text).__name__}")
+    given = state.nodes[node].notes.given
+    if not given:
+        raise Refused(f"{node} has no notes", rule="no-note", fix="withdraw a note that still waits for its vote")
+    notes = tuple(note for note in given if text is None or _as_shown(note.text) == _as_shown(text))
+    if not notes:
+        texts = listed([excerpt(note.text) for note in given])
+        raise Refused(f"{node} has no such note, only {texts}", rule="no-note", fix="give the whole text of one")
+    return replace(Changeset.on(state.dag), notes=FrozenDict({node: NoteChange(dropped=notes, is_removal=True)}))
+
+
+def _as_shown(text: str) -> str:
+    """A screen knows a note only without its keys."""
+    return safe(masked_words(text)).strip()
 
 
 def wait_for_plan(feed: Feed, node: str) -> None:

@@ -23,6 +23,7 @@ from hexdag_lab.core.dag.tasks import MAX_LISTED
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.answers import graph_for_fork
 from hexdag_lab.core.machine.execution.pruning import to_make_again
+from hexdag_lab.core.machine.notes.older import dated_notes
 from hexdag_lab.core.machine.proposals.new_code import reloads_since
 from hexdag_lab.core.machine.proposals.other_results import restored
 from hexdag_lab.core.machine.proposals.outcomes import lessons
@@ -36,7 +37,7 @@ from hexdag_lab.core.runs.cases import QueueTerms
 from hexdag_lab.core.runs.dry_run import DryRun
 from hexdag_lab.core.runs.inputs import differing
 from hexdag_lab.core.runs.model_calls import DEFAULT_MODELS, Models
-from hexdag_lab.core.runs.run import NodeRecord, NodeState, Outcome
+from hexdag_lab.core.runs.run import NodeState, Outcome
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.studies.terms import is_study, parent_of
 from hexdag_lab.core.votes.agent import Seat
@@ -210,7 +211,7 @@ def fork(connection: Connection, state: RunState, run_id: str | None) -> str:
         is_fork=True,
         reloads=tuple(reloads_since(state, 0)),
         subgraphs=state.versions[-1].subgraphs,
-        notes={name: _notes_for_fork(rec) for name, rec in state.nodes.items() if rec.notes.given},
+        notes={name: _notes_for_fork(state, name) for name, rec in state.nodes.items() if rec.notes.given},
         dry_run=state.dry_run,
         known={name: replace(restored(state.nodes[name], 0), result=None) for name in done},
     )
@@ -249,9 +250,9 @@ def _how_to_give(state: RunState, name: str) -> str:
     return f"choose among {first_few(names, MAX_LISTED)}"
 
 
-def _notes_for_fork(rec: NodeRecord) -> tuple[NodeNote, ...]:
+def _notes_for_fork(state: RunState, node: str) -> tuple[NodeNote, ...]:
     """A fork numbers its versions afresh, and has all these notes from its first."""
-    return tuple(replace(note, version=1) for note in rec.notes.given)
+    return tuple(replace(note, version=1) for note in dated_notes(state, node).given)
 
 
 def refuse_study(run_id: object) -> None:

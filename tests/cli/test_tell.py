@@ -42,6 +42,19 @@ def test_steer_runs_a_finished_node_again_and_the_story_says_where_the_note_was_
     shell("audit", "r")
 
 
+def test_remove_notes_takes_back_one_note_or_all(shell: Shell) -> None:
+    with hx.Lab(pool="inline", store=f"sqlite:///{shell.home}/.hexdag/lab.db") as lab:
+        run = lab.start(hx.Dag.of(hx.NodeSpec("write", write)), run_id="r")
+        for text in ("In German", "Be brief"):
+            run.steer("write", text).wait(20)
+        run.wait(20)
+    assert "SUCCEEDED" in shell("remove-notes", "r", "write", "--text", "In German", "--pool", "inline")
+    assert "['Be brief']" in shell("result", "r", "write")
+    assert "SUCCEEDED" in shell("remove-notes", "r", "write", "--pool", "inline")
+    assert "write has no notes" in shell.run("remove-notes", "r", "write", "--pool", "inline").stderr
+    shell("audit", "r")
+
+
 def approve(context):
     return True
 

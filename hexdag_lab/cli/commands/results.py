@@ -1,4 +1,4 @@
-"""Commands about results: `retry`, `rerun`, `run-stale`, `set-result`, `revert`, `steer`, `compare`, `finish`."""
+"""Commands about results: those that propose to change them, such as `rerun` or `steer`, `compare`, and `finish`."""
 
 from __future__ import annotations
 
@@ -76,6 +76,10 @@ def add(commands: Commands) -> None:
     steer.add_argument("text", help="what its agent should do differently")
     steer.add_argument("--by", default=None, help="the person who says it; default: your login name")
     steer.add_argument("--pool", **POOL)
+    remove = commands.add("remove-notes", partial(_propose, _remove_notes), "take a node's notes back", "run", "node")
+    remove.add_argument("--text", default=None, help="only the note with this text; default: all")
+    remove.add_argument("--by", default=None, help="the person who removes them; default: your login name")
+    remove.add_argument("--pool", **POOL)
     compare = commands.add("compare", _compare, "show what differs between two versions, two nodes or two runs", "run")
     compare.add_argument("a", help="a version, a node, or another run")
     compare.add_argument("b", nargs="?", default=None, help="the other version or node")
@@ -92,6 +96,12 @@ def _steer(run: Run, options: argparse.Namespace) -> ProposalHandle:
     note = run.steer(options.node, options.text, by=options.by)
     wait_for_agents(run.feed, note.id)
     return note
+
+
+def _remove_notes(run: Run, options: argparse.Namespace) -> ProposalHandle:
+    removal = run.remove_notes(options.node, text=options.text, by=options.by)
+    wait_for_agents(run.feed, removal.id)
+    return removal
 
 
 def _set_result(run: Run, options: argparse.Namespace) -> ProposalHandle:

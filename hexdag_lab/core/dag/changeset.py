@@ -382,6 +382,13 @@ class Changeset:
         return tuple(sorted(name for name, change in self.notes.items() if change.is_new and name not in self.added))
 
     @property
+    def unnoted(self) -> tuple[str, ...]:
+        """The nodes from which a person removes notes, sorted.
+
+        :meta private:"""
+        return tuple(sorted(name for name, change in self.notes.items() if change.is_removal))
+
+    @property
     def detailed_reruns(self) -> dict[str, Handling]:
         """The nodes that run again with their actions, or with only some of their items.
 

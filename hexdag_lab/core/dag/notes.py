@@ -17,21 +17,25 @@ class NodeNote:
     text: str
     by: str = ""
     version: int = 0
+    is_older: bool = False  #: than its node's question. Only `dated_notes` sets it, and a fork keeps it
 
 
 @record
 class NoteChange:
-    """What a change does to the notes of one node. Only a revert drops notes, or adds those of earlier versions."""
+    """What a change does to the notes of one node. Only a revert adds those of earlier versions."""
 
     added: tuple[NodeNote, ...] = ()
     dropped: tuple[NodeNote, ...] = ()
+    is_removal: bool = False  #: a person drops them with `run.remove_notes`, and not with a revert
 
     @classmethod
     def between(cls, old: tuple[NodeNote, ...], new: tuple[NodeNote, ...]) -> NoteChange:
         """Return the change from the notes `old` to the notes `new`."""
-        added = tuple(note for note in new if note not in old)
-        dropped = tuple(note for note in old if note not in new)
-        return cls(added, dropped)
+        kept = tuple(note for note in old if note in new)
+        while kept != new[: len(kept)]:  # notes are added at the end, and their order says which one wins
+            kept = kept[:-1]
+        dropped = tuple(note for note in old if note not in kept)
+        return cls(new[len(kept) :], dropped)
 
     @property
     def is_new(self) -> bool:

@@ -313,10 +313,10 @@ class RunState(NamedTuple):
             return for_answers.policy_for_answer(self.policy, proposal.cast())
         if proposal.is_goal_note:
             return Both(())  # no rule objects
-        # `noted` has the nodes that get a new note; `notes` also has those whose note is taken back.
-        sends_note = proposal.changeset.notes and proposal.changeset.noted
+        change = proposal.changeset
+        is_about_notes = change.notes and (change.noted or change.unnoted)  # a revert has `notes` too
         voters = proposal.electorate  # None until the vote opens
-        if sends_note and voters is not None:
+        if is_about_notes and voters is not None:
             return policy_for_note(self.policy, voters, self.readers_of_note(proposal))
         if self.earlier_rules:  # a queue's policies or catalog were replaced, perhaps after this vote had opened
             return self._policy_after_new_rules(proposal)
@@ -324,8 +324,9 @@ class RunState(NamedTuple):
         return self.tools.vote_on(proposal) if is_tool_call else self.policy
 
     def readers_of_note(self, proposal: Proposal) -> list[Seat]:
-        """Return the agents to whose nodes a proposal sends a note. They have no vote on what they are told to do."""
-        agents = (self.dag.nodes[name].agent for name in proposal.changeset.noted if name in self.dag)
+        """Return the agents whose notes a proposal adds to or removes. They have no vote on what they are told."""
+        names = (*proposal.changeset.noted, *proposal.changeset.unnoted)
+        agents = (self.dag.nodes[name].agent for name in names if name in self.dag)
         return [self.seats[name] for name in agents if name and name in self.seats and not self.seats[name].human]
 
     def _policy_after_new_rules(self, proposal: Proposal) -> Policy:

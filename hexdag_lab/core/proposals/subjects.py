@@ -124,7 +124,7 @@ def kind_of(changeset: Changeset) -> str:
     added = set(changeset.added)
     removed = set(changeset.removed)
     changed = set(changeset.changed)
-    if changeset.noted:
+    if changeset.noted or changeset.unnoted:
         return "note"
     if (changeset.results or changeset.inputs or changeset.notes) and not changeset.nodes and not changeset.edges:
         return "results"

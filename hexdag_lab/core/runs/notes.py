@@ -57,6 +57,8 @@ class NodeNotes(NamedTuple):
     given: tuple[NodeNote, ...] = ()
     looks: FrozenDict[Looks] = FrozenDict()  #: by scope. All items of a map count as the node itself, which is ""
     is_outdated: bool = False  #: the node was edited or rerun, so its next attempt replays no look
+    #: The actions that it had begun when a note was removed, a line each. Its new conversation starts with them.
+    actions: tuple[str, ...] = ()
 
     @property
     def own(self) -> Looks:
@@ -66,6 +68,11 @@ class NodeNotes(NamedTuple):
     @property
     def texts(self) -> tuple[str, ...]:
         return tuple(note.text for note in self.given)
+
+    @property
+    def older_count(self) -> int:
+        """How many of the first notes came before the present question."""
+        return max((place for place, note in enumerate(self.given, 1) if note.is_older), default=0)
 
     @property
     def has_missed_one(self) -> bool:

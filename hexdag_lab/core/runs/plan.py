@@ -19,6 +19,7 @@ from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.changeset import Changeset, Handling
 from hexdag_lab.core.dag.dag import Dag, Entry
 from hexdag_lab.core.dag.keys import spec_key
+from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.notes import NoteChange, how_to_look
 from hexdag_lab.core.dag.structure.levels import reached
 
@@ -235,7 +236,7 @@ class _Planner:
             gets_new_note = name in changeset.noted  # otherwise a note is only taken back or restored
             if gets_new_note and (refusal := why_no_note(name, record, spec.agent)) is not None:
                 self.refusals.append(refusal)
-            elif _must_start_again_for_notes(record, changeset.notes[name], is_map=spec.each is not None):
+            elif _must_start_again_for_notes(record, changeset.notes[name], spec):
                 if _at_work(record):
                     self._restart(name)
                 else:
@@ -365,15 +366,21 @@ def why_no_note(name: str, record: NodeRecord, agent: str | None) -> Refusal | N
     return None
 
 
-def _must_start_again_for_notes(record: NodeRecord, change: NoteChange, *, is_map: bool) -> bool:
+def _must_start_again_for_notes(record: NodeRecord, change: NoteChange, spec: NodeSpec) -> bool:
     """Return whether a node must start again, because it has read a dropped note, or would miss a new one."""
-    if record.notes.has_read_any(change.dropped):
+    if record.notes.has_read_any(change.dropped) or (change.is_removal and _may_follow_notes(record, spec)):
         return _has_started(record) or _waits_with_checkpoint(record)
     if not change.added:
         return False
     if _at_work(record):  # unless it is a map, it finds the new note when it next looks at its notes
-        return is_map
+        return spec.each is not None
     return record.state in (NodeState.SUCCEEDED, NodeState.FAILED) or (record.declined and record.notes.own.reached > 0)
+
+
+def _may_follow_notes(record: NodeRecord, spec: NodeSpec) -> bool:
+    """Whether a node's work may rest on notes that it has not looked at: through an answer's code, or in a fork."""
+    is_taken_over = record.state is NodeState.SUCCEEDED and not record.started
+    return not is_set_by_hand(record) and (spec.answer is not None or is_taken_over)
 
 
 def _has_started(record: NodeRecord | None) -> bool:

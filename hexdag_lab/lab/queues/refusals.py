@@ -27,11 +27,12 @@ INSTEAD = {
     "set_result": "end a case with cancel(items=[…]), or record one with add(…, done=True)",
     "migrate": "lab.drain(worker) moves its cases to other workers",
     "steer": IN_A_QUEUE,
+    "remove_notes": IN_A_QUEUE,
     "inputs": _READ_A_CASE,
     "debug": f"call its function yourself: {_READ_A_CASE}",
 }
 #: The others work on a node that is no stage, or on an idle queue.
-ALWAYS_REFUSED = frozenset({"follow", "fork", "improve", "try_out", "compare", "steer"})
+ALWAYS_REFUSED = frozenset({"follow", "fork", "improve", "try_out", "compare", "steer", "remove_notes"})
 
 
 def refuse_in_queue(state: RunState, member: str, node: NodeRef | None = None) -> None:

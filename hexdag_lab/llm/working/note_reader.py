@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from hexdag_lab.agents.prompt_context import framed_whole
 from hexdag_lab.worker.context import RunContext
 
 NOTES_HEADING = "Notes on this step from the people you work for. Follow them; a later one overrides what came before:"
+QUESTION_IS_NEWER = "The question was rewritten after the notes above. It is newer, and wins where they disagree."
+ACTIONS_STAND = "You have already taken these actions, and they stand. The very same call only returns its old result:"
 
 
 class NoteReader:
@@ -39,9 +42,20 @@ class NoteReader:
         if self._ctx is None:
             return []
         self.looks += 1
-        new_notes = self._ctx.notes()[len(self.notes) :]
+        known_count = len(self.notes)
+        new_notes = self._ctx.notes()[known_count:]
         self.notes += new_notes
+        # A later note overrides what came before, so a rewritten question takes its place among them.
+        older_count = self._ctx.task.notes.older_count
+        if known_count < older_count <= len(self.notes):
+            new_notes.insert(older_count - known_count, QUESTION_IS_NEWER)
         return new_notes
+
+    def with_actions(self, prompt: str) -> str:
+        """Return a first prompt with the actions that the agent had taken when a note was removed, if any."""
+        if self._ctx is None or not (actions := self._ctx.task.notes.actions):
+            return prompt
+        return "\n".join([prompt, "", ACTIONS_STAND, framed_whole("\n".join(actions), "you")])
 
     def catch_up(self) -> None:
         """Read all notes at once. An agent whose calls are not replayed would otherwise pay for its old answers."""

@@ -151,7 +151,7 @@ class Works(Runs):
             if not is_step:
                 question.called(call)
 
-        own = replace(question, called=called, link=None)
+        own = replace(question, prompt=reader.with_actions(question.prompt), called=called, link=None)
         async with usable_here(self.tools) as own_tools:
             tools = [*lab_tools, *own_tools]
             converse = partial(

@@ -11,6 +11,7 @@ from hexdag_lab.core.dag.code.display.exported_answers import unmasked_question_
 from hexdag_lab.core.dag.code.secrets import masked_code
 from hexdag_lab.core.dag.shown_tasks import masked_for_review
 from hexdag_lab.core.machine.answers import answers_above
+from hexdag_lab.core.machine.notes.older import dated_notes
 from hexdag_lab.core.machine.proposals import answer_reviews
 from hexdag_lab.core.machine.proposals.answer_reviews import AnswerReview
 from hexdag_lab.core.machine.proposals.electorate import may_vote
@@ -39,6 +40,7 @@ class ProposedAnswer:
         node: The name of the task, and of the function.
         question: The task's text, or the docstring of a node with `agent=`.
         notes: The node's notes, which the answer has to follow.
+        older_notes: How many of the first notes came before the question was rewritten. The question wins over those.
         inputs: The description of the inputs that the agent has got; empty if they are hidden.
         above: The code and the words of the answers whose results it gets; empty if anything is hidden.
         words: What the agent has said about the result.
@@ -68,10 +70,12 @@ class ProposedAnswer:
         self.question = masked_for_review(unmasked_question_of(proposal.changeset.new_specs[self.node]))
         self.hidden: tuple[str, ...] = ()
         self.notes: tuple[str, ...] = ()
+        self.older_notes = 0
         self.above: tuple[AnswerAbove, ...] = ()
         if self.node in then.dag:  # else it was removed while the answer was on its way
             self.hidden = answer_reviews.hidden_nodes(then, self.node)
             self.notes = tuple(map(masked_words, then.nodes[self.node].notes.texts))
+            self.older_notes = dated_notes(then, self.node).older_count
             self.above = () if self.hidden else _answers_for_voters(then, self.node)
         self.inputs = "" if self.hidden else answer.inputs_text
         self.words = masked_words(answer.words)

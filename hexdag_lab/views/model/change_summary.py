@@ -29,8 +29,9 @@ def summary(state: RunState, proposal: Proposal) -> str:
     diff = review(state, proposal).diff
     if not diff.steps:
         return ""
-    if proposal.changeset.noted and not proposal.changeset.nodes:
-        return " · ".join(filter(None, ["a note", _repeated_work(state, proposal)]))
+    if (proposal.changeset.noted or proposal.changeset.unnoted) and not proposal.changeset.nodes:
+        subject = "a note" if proposal.changeset.noted else "a note taken back"
+        return " · ".join(filter(None, [subject, _repeated_work(state, proposal)]))
     signs: list[str] = [step.sign for step in diff.steps]
     new_specs = proposal.changeset.new_specs
     added_specs = [new_specs[name] for name in proposal.changeset.added]

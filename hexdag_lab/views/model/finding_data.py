@@ -74,6 +74,7 @@ class FindingReview(TypedDict):
 class FindingNote(TypedDict):
     by: str
     text: str
+    is_older: NotRequired[Literal[True]]  # than the question, which was rewritten since
 
 
 class AnswerRevision(TypedDict):
@@ -92,6 +93,13 @@ class StaleWords(TypedDict):
     change: str  # "The chart is new, and 12 of 16 values have changed."
     earlier: list[ResultPart]  # empty if that result is gone
     note: str  # asks for new words; empty if the node takes no note
+
+
+class EarlierAnswer(TypedDict):
+    """The answer that a note has put aside. Screens keep it until there is a new one."""
+
+    headline: str  # "Earlier answer, from before the latest note."
+    finding: "NodeFinding"
 
 
 class NodeFinding(FindingLine):
@@ -116,6 +124,7 @@ class NodeFinding(FindingLine):
     proposal: str  # the id of its answer; empty if there is none
     began: float | None  # of the attempt at work, in unix seconds
     stale_words: StaleWords | None
+    earlier: EarlierAnswer | None
     error: str
     repair: str  # the note that asks for a repair; empty if no agent could make one
     takes_notes: bool

@@ -291,6 +291,14 @@ class DoSendNote(_Do):
     text: str
 
 
+class DoRemoveNote(_Do):
+    """Propose to remove the note with this text."""
+
+    act: Literal["remove_note"]
+    node: str
+    text: str
+
+
 class DoRetry(_Do):
     """Retry a failed node, or all of them."""
 
@@ -498,6 +506,7 @@ DoMessage = (
     | DoSteer
     | DoTell
     | DoSendNote
+    | DoRemoveNote
     | DoRetry
     | DoCase
     | DoRetryListening

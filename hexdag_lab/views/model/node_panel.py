@@ -69,6 +69,7 @@ def node_panel(view: RunView, name: str, found: NodeMetrics, lines: Sequence[Lin
         "finding": finding_of(view, name) if has_finding else None,
         "map": None if spec.each is None or is_stage(state, name) else _map(spec.each, rec.items),
         "notes": _notes(state, name), "note_risks": risks_of_note(state, name) if state.queue is None else [],
+        "removable_notes": [] if state.finished else [str(place) for place in range(len(rec.notes.given))],
         "takes_notes": state.queue is None and not state.finished and why_no_note(name, rec, spec.agent) is None,
     }  # fmt: skip
 

@@ -48,6 +48,9 @@ def _own_changes(state: RunState, proposal: Proposal) -> Iterator[PersonDecision
     for name in change.noted:
         text = " ".join(note.text for note in change.notes[name].added)
         yield _decision(proposal.at, proposal.by, "sent a note to", node_title(state.dag, name) + outcome, text)
+    for name in change.unnoted:
+        text = " ".join(note.text for note in change.notes[name].dropped)
+        yield _decision(proposal.at, proposal.by, "removed a note from", node_title(state.dag, name) + outcome, text)
     if proposal.follows and not outcome:  # running a cell is no decision; the versions list it
         return
     is_rerun = not (change.nodes or change.edges or change.notes or change.operations or any(change.results.values()))
@@ -56,7 +59,7 @@ def _own_changes(state: RunState, proposal: Proposal) -> Iterator[PersonDecision
         verb = "gave new data for" if change.inputs else "asked for a new run of"
         subject = listed(sorted(change.inputs), most=MAX_NAMED) if change.inputs else titles
         yield _decision(proposal.at, proposal.by, verb, subject + outcome, proposal.reason)
-    elif change.nodes or not change.noted:
+    elif change.nodes or not (change.noted or change.unnoted):
         verb = "proposed a change:" if outcome else "made a change:"
         yield _decision(proposal.at, proposal.by, verb, title_of(state, proposal) + outcome, proposal.reason)
 

@@ -11,7 +11,7 @@ from html import escape
 from hexdag_lab.core.base.wording import counted
 from hexdag_lab.core.dag.answer import steer_call
 from hexdag_lab.serialization.preview_html import html_of
-from hexdag_lab.views.model.finding_data import NodeFinding, ResultPart, ResultTable
+from hexdag_lab.views.model.finding_data import FindingNote, NodeFinding, ResultPart, ResultTable
 
 from .pictures import listing
 
@@ -48,6 +48,9 @@ def finding_html(finding: NodeFinding) -> str:
             entries.append(f"<p><b>Since {revision['since']}:</b> {escape(revision['summary'])}</p>")
             entries.append(listing(revision["code"][1:], ()) if revision["code"] else "<p>The code is the same.</p>")
         blocks.append(_fold(counted(len(reviews), "review"), "".join(entries)))
+    if earlier := finding["earlier"]:
+        headline = f"<p><b>{escape(earlier['headline'])}</b></p>"
+        blocks.append(f"<div {_BANNER}>{headline}{finding_html(earlier['finding'])}</div>")
     return f'<div class="hx-finding">{"".join(blocks)}</div>'
 
 
@@ -64,7 +67,11 @@ def _fold(label: str, body: str) -> str:
 
 
 def _notes(finding: NodeFinding) -> list[str]:
-    return [f"Note from {note['by']}: {note['text']}" for note in finding["notes"]]
+    return [f"Note from {note['by']}{_age(note)}: {note['text']}" for note in finding["notes"]]
+
+
+def _age(note: FindingNote) -> str:
+    return ", before the question was rewritten" if note.get("is_older") else ""
 
 
 def _status(finding: NodeFinding) -> str:
@@ -116,7 +123,7 @@ def finding_text(finding: NodeFinding) -> str:
 
     It has no cost, no user name and no version for a new answer, so that nbval finds the same text after each run."""
     stale = finding["stale_words"]
-    blocks = [f"Note: {note['text']}" for note in finding["notes"]]
+    blocks = [f"Note{_age(note)}: {note['text']}" for note in finding["notes"]]
     if not stale:
         blocks.append(finding["words"])
     blocks += [_status(finding), result_text(finding["result"])]
@@ -125,7 +132,10 @@ def finding_text(finding: NodeFinding) -> str:
         blocks.append(f"{label}\n{finding['words']}".strip())
     blocks += finding["remarks"]
     byline = re.sub(r" · v\d+\b", "", "".join(finding["byline"]))
-    return "\n\n".join(filter(None, [*blocks, byline, finding["code"].rstrip()]))
+    blocks += [byline, finding["code"].rstrip()]
+    if earlier := finding["earlier"]:
+        blocks += [earlier["headline"], finding_text(earlier["finding"])]
+    return "\n\n".join(filter(None, blocks))
 
 
 def result_text(parts: Sequence[ResultPart]) -> str:

@@ -36,7 +36,7 @@ class QuestionPart(RequestsPart):
         picture: Returns the output that stands for the view in the saved notebook.
     """
 
-    actions = (*ProposalPart.actions, "send_note", "retry", "steer")  # type: ignore[assignment]
+    actions = (*ProposalPart.actions, "send_note", "remove_note", "retry", "steer")  # type: ignore[assignment]
     saves_tables_of = ("nodes", "proposals")
 
     def __init__(

@@ -367,6 +367,10 @@ def _send_note(user: UserSession, run: Run, m: messages.DoSendNote) -> str:
     return user.act("send a note", lambda by: run.steer(str(m["node"]), str(m["text"]), by=by))
 
 
+def _remove_note(user: UserSession, run: Run, m: messages.DoRemoveNote) -> str:
+    return user.act("remove a note", lambda by: run.remove_notes(str(m["node"]), text=str(m["text"]), by=by))
+
+
 def _steer_case(user: UserSession, run: Run, m: messages.DoCase) -> str:
     verb = m["verb"]
     if not isinstance(run, Queue) or verb not in ("retry", "cancel"):
@@ -562,7 +566,7 @@ _ON_LAB: Mapping[str, Callable[[UserSession, Any], str]] = {
 _ON_RUN: Mapping[str, Callable[[UserSession, Run, Any], str]] = {
     "steer": _steer, "retry": _retry, "rerun": _rerun, "stale": _stale, "revert": _revert, "set": _set_result,
     "change": _change, "tell": _tell, "send_note": _send_note, "case": _steer_case, "rate": _rate,
-    "add_step": _add_step, "remove": _remove,
+    "add_step": _add_step, "remove": _remove, "remove_note": _remove_note,
 }  # fmt: skip
 ACTIONS = (*_ON_LAB, *_ON_RUN)  #: each has a row in the table of docs/security.md
 

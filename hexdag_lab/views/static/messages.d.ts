@@ -29,6 +29,7 @@ export type ToServer =
   | DoSteer
   | DoTell
   | DoSendNote
+  | DoRemoveNote
   | DoRetry
   | DoCase
   | DoRetryListening
@@ -445,6 +446,16 @@ export interface DoSendNote {
   t: "do";
   n: number;
   act: "send_note";
+  node: string;
+  text: string;
+}
+/**
+ * Propose to remove the note with this text.
+ */
+export interface DoRemoveNote {
+  t: "do";
+  n: number;
+  act: "remove_note";
   node: string;
   text: string;
 }
@@ -1036,6 +1047,7 @@ export interface NodeFinding {
   proposal: string;
   began: number | null;
   stale_words: StaleWords | null;
+  earlier: EarlierAnswer | null;
   error: string;
   repair: string;
   takes_notes: boolean;
@@ -1044,6 +1056,7 @@ export interface NodeFinding {
 export interface FindingNote {
   by: string;
   text: string;
+  is_older?: true;
 }
 /**
  * A text, a number, a table or a picture. A result is a list of them. A "remark" is the lab's own sentence.
@@ -1099,6 +1112,13 @@ export interface StaleWords {
   change: string;
   earlier: ResultPart[];
   note: string;
+}
+/**
+ * The answer that a note has put aside. Screens keep it until there is a new one.
+ */
+export interface EarlierAnswer {
+  headline: string;
+  finding: NodeFinding;
 }
 export interface ListedDecisions {
   total: number;

@@ -30,6 +30,7 @@ from hexdag_lab.core.machine.budget.limits import Purse, purse
 from hexdag_lab.core.machine.discussion import briefings
 from hexdag_lab.core.machine.discussion.goal_checks import follow_goal, needs_call
 from hexdag_lab.core.machine.notes.looks import has_missed_note, start_again
+from hexdag_lab.core.machine.notes.older import dated_notes
 from hexdag_lab.core.machine.questions.questions import answered, ask, resume
 from hexdag_lab.core.machine.queues import retries as case_retries
 from hexdag_lab.core.machine.queues.table import is_source, is_stage
@@ -335,7 +336,7 @@ def task_of(state: RunState, name: str) -> Task:
         calls=_call_settings(state),
         dry_run=state.dry_run,
         in_notebook=_has_cells(state.versions),
-        notes=record.notes,
+        notes=dated_notes(state, name),
         # Where and when the pool runs it
         requires=frozenset(spec.requires),
         priority=state.ranks.get(name, 0),

@@ -12,7 +12,7 @@ from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.base.wording import counted, listed, natural
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.steps.evolve_steps import has_ended
-from hexdag_lab.core.machine.steps.note_restarts import actions_at_stake, has_had_effects
+from hexdag_lab.core.machine.steps.note_restarts import actions_at_stake, has_had_effects, keeps_actions
 from hexdag_lab.core.machine.steps.record import StepEntry
 from hexdag_lab.core.runs.result_metrics import is_hidden
 from hexdag_lab.core.runs.run import SETTLED, NodeState
@@ -129,7 +129,7 @@ def risks_of_note(state: RunState, node: str) -> list[str]:
         names = listed(repeating, most=MAX_NAMED)
         risks.append(f"This note may run {names} again, and so repeat effects that have happened already.")
     actors = [
-        name for name in nodes if name in state.steps.actors and not (name == node and _keeps_actions(state, node))
+        name for name in nodes if name in state.steps.actors and not (name == node and keeps_actions(state, node))
     ]
     tools_by_node = {name: _tools_text(actions_at_stake(state, name)) for name in actors}
     if calls := [f"{name} has called {tools}" for name, tools in tools_by_node.items() if tools]:
@@ -145,10 +145,3 @@ def _nodes_that_follow(state: RunState, node: str) -> set[str]:
         return nodes
     undone = state.dag.above(*cleanups) & state.dag.above(*nodes)
     return nodes | {name for name in undone if has_had_effects(state, name)}
-
-
-def _keeps_actions(state: RunState, node: str) -> bool:
-    """Whether a node is the work of an `LLMAgent`, which reads a note after the results of its actions."""
-    spec = state.dag.entries[node].spec
-    seat = state.seats.get(spec.agent or "")
-    return seat is not None and bool(seat.runs) and seat.catalogued and spec.each is None

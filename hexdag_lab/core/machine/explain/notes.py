@@ -91,10 +91,12 @@ def note_alert(state: RunState, proposal: Proposal) -> alert_text.Alert | None:
     if (
         proposal.terminal
         or proposal.effect is None
-        or not change.noted
-        or not all(n in state.dag for n in change.noted)
+        or not (change.noted or change.unnoted)
+        or not all(name in state.dag for name in change.notes)
     ):
         return None
+    if change.unnoted:
+        return _removal_alert(state, change.unnoted, {*proposal.effect.restart, *proposal.effect.rerun})
     texts = [masked_words(note.text) for of_node in change.notes.values() for note in of_node.added]
     details = [safe_line(f"The note says: {text}") for text in texts if text != proposal.reason]
     names = listed(change.noted)
@@ -120,6 +122,17 @@ def note_alert(state: RunState, proposal: Proposal) -> alert_text.Alert | None:
         details.append("Its finished actions, and the calls before the note, are not repeated.")
     details += [risk for name in change.noted for risk in forgotten_actions.risks_of_note(state, name)]
     details.append(_cost_of_rerun(state, [*change.noted, *below]))
+    return alert_text.Alert(kind="note", tone="warn", headline=headline, details=details)
+
+
+def _removal_alert(state: RunState, nodes: tuple[str, ...], again: set[str]) -> alert_text.Alert | None:
+    if not again:
+        return None
+    details = ["Its finished actions stand, and are not repeated. It may pay for all its model calls again."]
+    if below := again.difference(nodes):
+        details.append(f"The nodes below it follow: {listed(sorted(below), most=MAX_NAMED)}.")
+    details += [risk for name in nodes for risk in forgotten_actions.risks_of_note(state, name)]
+    headline = f"{listed(nodes)} runs again from its start."
     return alert_text.Alert(kind="note", tone="warn", headline=headline, details=details)
 
 

@@ -1,4 +1,4 @@
-"""Who may send a note, and what it may say."""
+"""Who may send or remove a note, and what it may say."""
 
 from __future__ import annotations
 
@@ -15,6 +15,8 @@ def unfit_notes(state: RunState, change: Changeset, by: str) -> Refused | None:
     """Why the notes of a change cannot be proposed; None if they can."""
     if change.notes and state.queue is not None:
         return Refused(f"the queue {state.run} takes no notes", rule="queue", fix=IN_A_QUEUE)
+    if change.unnoted and not state.seats[by].human:
+        return NotAllowed(f"only a person can remove a note, not {by}", rule="person", fix=f"ask {state.owner} to")
     for node, of_node in change.notes.items():
         for note in of_node.added:
             refusal = _unfit_old_note(state, node, note) if note.version else _unfit_new_note(state, note, by)

@@ -14,8 +14,10 @@ from hexdag_lab.core.machine.execution.readiness import recount_upstreams, with_
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.steps.evolve_restarts import only_noted, restart_kinds
 from hexdag_lab.core.machine.steps.kept_answers import keeps_answer_at_restart
+from hexdag_lab.core.machine.steps.note_restarts import actions_at_stake, keeps_actions
 from hexdag_lab.core.runs.notes import Looks, NodeNotes
 from hexdag_lab.core.runs.run import NodeState
+from hexdag_lab.core.runs.steps import call_text
 
 
 def _with_notes(state: RunState, node: str, notes: NodeNotes) -> RunState:
@@ -99,10 +101,24 @@ def _version_committed(before: RunState, state: RunState, e: ev.VersionCommitted
     for node in {*e.restarted, *e.rerun, *change.changed} - retries - noted:
         if (notes := state.nodes[node].notes).looks:
             state = _with_notes(state, node, notes._replace(is_outdated=True))
+    for node in {*e.restarted, *e.rerun}.intersection(change.unnoted):
+        given = state.nodes[node].notes.given
+        state = _with_notes(state, node, NodeNotes(given, actions=_actions_to_tell(before, node)))
     for node, outcome in change.results.items():
         if outcome is not None:
             state = _with_looks_of(state, node, outcome.version)
     return state
+
+
+def _actions_to_tell(state: RunState, node: str) -> tuple[str, ...]:
+    """Return what an `LLMAgent` has done in the conversation that a removal ends, and what it was told of in it."""
+    if not keeps_actions(state, node):
+        return ()
+    notes = state.nodes[node].notes
+    told_actions = () if notes.is_outdated else notes.actions
+    entries = sorted(actions_at_stake(state, node), key=lambda entry: entry.seq)
+    new_actions = [call_text(entry.intent.name, entry.arguments) for entry in entries if entry.state == "done"]
+    return (*told_actions, *(action for action in new_actions if action not in told_actions))
 
 
 def _with_looks_of(state: RunState, node: str, version: int) -> RunState:

@@ -383,6 +383,8 @@ def _why_reopened(name: str, event: ev.VersionCommitted) -> str:
     verb = "re-run" if name in event.rerun else "restarted"
     if name in event.changeset.noted:
         return f"{verb}: a note came in v{event.version}"
+    if name in event.changeset.unnoted:
+        return f"{verb}: a note was removed in v{event.version}"
     if name in event.changeset.results and name not in event.changeset.nodes:
         return f"{verb}: asked for in v{event.version}"
     return f"{verb}: changed in v{event.version}" if name in event.changeset.nodes else f"{verb}: an upstream changed"

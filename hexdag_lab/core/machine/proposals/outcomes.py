@@ -127,7 +127,7 @@ def lessons(state: RunState) -> tuple[Lesson, ...]:
     applied = {p.version: p.changeset for p in decided if p.version is not None}
     found = []
     for proposal in decided:
-        if proposal.changeset.noted:  # it says what a person wants, which is neither right nor wrong
+        if proposal.changeset.noted or proposal.changeset.unnoted:  # what a person wants is neither right nor wrong
             continue
         facts = _turned_out(state, proposal, applied) if proposal.ballots else None
         ballots, judged = proposal.ballots, proposal.judged

@@ -114,9 +114,15 @@ def _with_note_restarts(before: RunState, state: RunState, e: ev.VersionCommitte
     if state.steps.note_restarts:
         given = [name for name, outcome in e.changeset.results.items() if outcome is not None]
         state = note_restarts.after_given_results(state, given)
-    if not e.changeset.noted:
+    if not (e.changeset.noted or e.changeset.unnoted):
         return state
-    return note_restarts.after_note(before, state, {*e.restarted, *e.rerun}, e.version)
+    told_nodes = {name for name in e.changeset.unnoted if _is_told_of_actions(state, name)}
+    return note_restarts.after_note(before, state, {*e.restarted, *e.rerun} - told_nodes, e.version)
+
+
+def _is_told_of_actions(state: RunState, node: str) -> bool:
+    """Whether a node's model hears of its actions after a removal. An answer's code may run without any model."""
+    return node in state.dag and note_restarts.keeps_actions(state, node) and state.dag.nodes[node].answer is None
 
 
 def _note_missed(before: RunState, state: RunState, e: ev.NoteMissed) -> RunState:

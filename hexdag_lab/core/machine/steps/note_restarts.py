@@ -42,6 +42,13 @@ def actions_at_stake(state: RunState, node: str) -> Iterator[StepEntry]:
                 yield entry
 
 
+def keeps_actions(state: RunState, node: str) -> bool:
+    """Whether a node is the work of an `LLMAgent`, which reads a note after the results of its actions."""
+    spec = state.dag.entries[node].spec
+    seat = state.seats.get(spec.agent or "")
+    return seat is not None and bool(seat.runs) and seat.catalogued and spec.each is None
+
+
 def _with_restarts(state: RunState, node: str, restarts: NoteRestarts) -> RunState:
     by_node = state.steps.note_restarts.updated({node: restarts})
     return state._replace(steps=state.steps._replace(note_restarts=by_node))

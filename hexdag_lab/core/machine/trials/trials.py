@@ -106,7 +106,7 @@ def refusal_to_try(state: RunState, m: ms.TryOut, at: float) -> Refused | None:
     if proposal.is_answer:  # another trial would replace the result on which others have voted
         text = f"{proposal.id} is an answer, whose code has run already"
         return Refused(text, rule="nothing-to-try", fix="see p.proposed_answer.result, and vote on it")
-    if proposal.changeset.noted:
+    if proposal.changeset.noted or proposal.changeset.unnoted:
         return Refused(f"{proposal.id} is a note, and has no code to try", rule="nothing-to-try", fix="vote on it")
     if m.seen and m.seen != proposal.seen:
         return signatures.moved_on(proposal, "try it")

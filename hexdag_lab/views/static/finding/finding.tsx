@@ -5,12 +5,14 @@ import type { ComponentChildren } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { Sign } from "../graph/states.tsx";
 import type { AnswerRevision, FindingReview, NodeFinding } from "../messages.d.ts";
+import type { Acts } from "../pages/actions.d.ts";
 import { Said } from "../review/controls.tsx";
 import { Lines } from "../review/diff.tsx";
 import { counted } from "../review/numbers.ts";
 import { sectionsOf } from "../review/patch.ts";
 import { PythonCode } from "../text/code.tsx";
 import { Markdown } from "../text/markdown.tsx";
+import { RemoveNote } from "./remove_note.tsx";
 import { Result } from "./result.tsx";
 
 /** Sends a note to the finding's node. It answers with the refusal, or with an empty text. */
@@ -20,6 +22,8 @@ export type SendNote = (text: string) => Promise<string>;
 type Props = {
   of: NodeFinding;
   sendNote?: SendNote | undefined;
+  /** With it, each note has a button that removes it. */
+  acts?: Acts | undefined;
   tries?: ComponentChildren;
   children?: ComponentChildren;
 };
@@ -38,7 +42,7 @@ export function Finding(props: Props) {
   const { of, sendNote } = props;
   return (
     <div class="hx-finding">
-      <Notes of={of} />
+      <Notes of={of} acts={props.acts} />
       <Status of={of} sendNote={sendNote} />
       {!of.stale_words && <Words text={of.words} />}
       <Result parts={of.result} name={of.node} />
@@ -49,16 +53,35 @@ export function Finding(props: Props) {
         </p>
       ))}
       <Provenance {...props} />
+      <Earlier of={of} />
     </div>
   );
 }
 
+/** The answer from before a note. It stays in sight until there is a new one. */
+export function Earlier({ of: { earlier } }: Props) {
+  if (!earlier) return null;
+  return (
+    <section class="finding-earlier" aria-label="Earlier answer">
+      <span class="warn">
+        <Clock size={14} aria-hidden="true" /> <b>{earlier.headline}</b>
+      </span>
+      <Finding of={earlier.finding} />
+    </section>
+  );
+}
+
 /** They are a part of the question, so the answer cannot be read without them. */
-export const Notes = ({ of }: Props) => (
+export const Notes = ({ of, acts }: Props) => (
   <>
-    {of.notes.map(({ by, text }) => (
+    {of.notes.map(({ by, text, is_older }) => (
       <p class="finding-note">
-        <span class="dim">Note from {by}:</span> <bdi>{text}</bdi>
+        <span class="dim">
+          Note from {by}
+          {is_older && ", before the question was rewritten"}:
+        </span>{" "}
+        <bdi>{text}</bdi>
+        {acts && of.takes_notes && <RemoveNote node={of.node} text={text} acts={acts} />}
       </p>
     ))}
   </>

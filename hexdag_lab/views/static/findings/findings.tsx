@@ -235,7 +235,8 @@ function Task({ node, kind, ...props }: Props & { node: string; kind: "final" | 
     }
   }, [isAnswer, kind]);
   if (!line) return null;
-  const isOpen = fold.isOpen || isAnswer || (wasAnswer && kind !== "final" && !isPast);
+  const keepsAnswer = kind === "final" && Boolean(parts.open_findings?.[node]?.earlier);
+  const isOpen = fold.isOpen || isAnswer || keepsAnswer || (wasAnswer && kind !== "final" && !isPast);
   const finding = isOpen ? parts.open_findings?.[node] : undefined;
   const isOnlyEnd = kind === "final" && parts.findings?.final.length === 1;
   const about = [line.agent, isOnlyEnd && isAnswer && line.title].filter(Boolean).join(" · ");
@@ -245,7 +246,7 @@ function Task({ node, kind, ...props }: Props & { node: string; kind: "final" | 
       line={{ title: isOnlyEnd ? "Final answer" : line.title, agent: kind === "member" ? "" : about }}
       sign={signOf(line)}
       isOpen={isOpen}
-      toggle={isAnswer ? undefined : fold.toggle}
+      toggle={isAnswer || keepsAnswer ? undefined : fold.toggle}
       text={finding ? !isAnswer && <span class="dim">{finding.question}</span> : <Line line={line} isPast={isPast} />}
     >
       <Whole node={node} {...props} />
@@ -259,7 +260,12 @@ function Whole({ node, parts, acts, go, isPast }: Props & { node: string }) {
   const sendNote = acts && ((text: string) => acts({ act: "send_note", node, text }));
   const hasTalk = !isPast && !finding.is_hidden; // a conversation is always the present one
   return (
-    <Finding of={finding} sendNote={sendNote} tries={hasTalk && <Conversation run={finding.run} node={node} />}>
+    <Finding
+      of={finding}
+      sendNote={sendNote}
+      acts={acts}
+      tries={hasTalk && <Conversation run={finding.run} node={node} />}
+    >
       {go && <Link act={() => go({ node, group: [] })}>Select the node</Link>}
     </Finding>
   );

@@ -65,6 +65,8 @@ export interface NodeData {
   finding?: NodeFinding | null;
   map: MapProgress | null;
   notes: { key: string; by: string; text: string; status: string; tone: "ok" | "warn" | "dim" }[];
+  /** The keys of the notes that have passed their vote. */
+  removable_notes: string[];
   takes_notes: boolean;
   note_risks: string[];
 }

@@ -1,6 +1,7 @@
 // The notes that people have sent a node, each with where it was read, and the box for another.
 
 import { useEffect, useRef, useState } from "preact/hooks";
+import { RemoveNote } from "../finding/remove_note.tsx";
 import type { Acts } from "../pages/actions.d.ts";
 import { Said } from "../review/controls.tsx";
 import { useAction } from "../review/hooks.ts";
@@ -16,6 +17,7 @@ export function Notes({ node, acts }: { node: NodeData; acts?: Acts | undefined 
           {node.notes.map(({ key, by, text, status, tone }) => (
             <li key={key}>
               <b>{by}</b> <q>{text}</q> <span class={tone}>{status}</span>
+              {acts && node.removable_notes.includes(key) && <RemoveNote node={node.node} text={text} acts={acts} />}
             </li>
           ))}
         </ul>

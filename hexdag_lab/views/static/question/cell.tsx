@@ -2,7 +2,7 @@
 
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { Step } from "../conversation/step.tsx";
-import { Finding, Notes, Reviews, StateSign, Toggle } from "../finding/finding.tsx";
+import { Earlier, Finding, Notes, Reviews, StateSign, Toggle } from "../finding/finding.tsx";
 import type { CardData, QuestionCellData, ShownParts, ShownStep } from "../messages.d.ts";
 import { NoteRisks } from "../node/notes.tsx";
 import { Card } from "../review/card.tsx";
@@ -10,7 +10,7 @@ import { Said } from "../review/controls.tsx";
 import { useAction } from "../review/hooks.ts";
 import { Questions } from "../review/question.tsx";
 import { keyOf } from "../review/tool_calls.tsx";
-import { findNotebook } from "../study/find_notebook.ts";
+import { keepPicture } from "../study/find_notebook.ts";
 import type { QuestionBench } from "./bench.d.ts";
 import { Taken, useTaking } from "./take_code.tsx";
 
@@ -48,8 +48,7 @@ function Question({ bench, parts, cell }: Props & CellProps) {
   const action = useAction(acts);
   const draft = useDraft();
   const taking = useTaking(bench);
-  const notebook = findNotebook(bench.box);
-  useEffect(() => cell.picture && notebook?.keepPicture(cell.picture), [cell.picture?.html, notebook]);
+  useEffect(() => cell.picture && keepPicture(cell.picture), [cell.picture?.html]);
 
   const { node, state } = finding;
   const sendNote = (text: string) => acts({ act: "send_note", node, text });
@@ -79,12 +78,13 @@ function Question({ bench, parts, cell }: Props & CellProps) {
           <span class="finding-end">{field}</span>
         </div>
       )}
-      {!showsFinding && <Notes of={finding} />}
+      {!showsFinding && <Notes of={finding} acts={isLive ? acts : undefined} />}
       {cell.objections.length > 0 && <Reviews all={cell.objections} />}
       {showsFinding && (
         <Finding
           of={finding}
           sendNote={isLive ? sendNote : undefined}
+          acts={isLive ? acts : undefined}
           tries={isLive && <Tries bench={bench} cell={cell} />}
         >
           {hasEnded && field}
@@ -102,6 +102,7 @@ function Question({ bench, parts, cell }: Props & CellProps) {
       {cell.step && (cell.step.number > 0 || cards.length === 0) && (
         <LatestStep bench={bench} cell={cell} step={cell.step} />
       )}
+      {!showsFinding && <Earlier of={finding} />}
     </section>
   );
 }
