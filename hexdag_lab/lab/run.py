@@ -1316,6 +1316,25 @@ class Run:
         change = note_api.with_note(self.dag, self._known(node), text)
         return self.proposed(by, change, masked_words(text), in_reply_to=in_reply_to)
 
+    def remove_notes(
+        self, node: NodeRef, *, text: str | None = None, by: Agent | str | None = None
+    ) -> proposal_api.ProposalHandle:
+        """Propose to remove a node's notes. If it has read one, it runs again, and the nodes below follow.
+
+        Its finished actions stand, and an `LLMAgent` is told of them. The node's own agent has no vote.
+
+        Args:
+            node: The node's name or function.
+            text: Removes only the note with this text.
+            by: A person. Defaults to the lab's owner.
+
+        Raises:
+            NotAllowed: If `by` is not a person.
+            Refused: If the node has no such note.
+        """
+        queue_refusals.refuse_in_queue(self.state, "remove_notes")
+        return self.proposed(by, note_api.without_notes(self.state, self._known(node), text), "")
+
     def tell(
         self, agent: Agent | str, text: str, *, by: Agent | str | None = None, via: str = "notebook"
     ) -> turn_api.TurnHandle:

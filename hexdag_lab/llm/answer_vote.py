@@ -21,6 +21,7 @@ from hexdag_lab.runtime.agents.agent_runner import Context
 from hexdag_lab.runtime.publish.proposed_answer import ProposedAnswer
 
 from .asking import ask_about, goal_text, link_of
+from .working.note_reader import QUESTION_IS_NEWER
 
 _log = logging.getLogger(__name__)
 ABOVE_TOKENS = 2000  #: for the code of all answers above, and again for their words
@@ -56,7 +57,10 @@ async def vote_on_answer(mind: Mind, context: Context) -> Ballot:
     goal = "" if goal == answer.question else goal
     prompt = [goal_text(mind, goal)] if goal or mind.goal else []
     prompt.append(f"The question: {framed_whole(answer.question, answer.node)}")
-    prompt += [f"A note on it, which the answer has to follow: {framed_whole(note, 'note')}" for note in answer.notes]
+    notes = [f"A note on it, which the answer has to follow: {framed_whole(note, 'note')}" for note in answer.notes]
+    if answer.older_notes:
+        notes.insert(answer.older_notes, QUESTION_IS_NEWER)
+    prompt += notes
     prompt += _answers_above(answer)
     prompt += _earlier_objections(answer)
     prompt += [f"{title}:\n{framed_whole(text, author)}" for title, text in parts.items() if text]

@@ -141,7 +141,10 @@ class Analysis:
         parts += prompts.answers_above_text(task.answers_above)
         if (answer := self._computation.answer) is not None:
             present = self._present or NO_CODE
-            parts += prompts.present_answer_text(answer, present.outcome, works=present.tried is not None)
+            has_lost_note = not set(answer.note_texts) <= set(map(masked_words, task.notes.texts))
+            may_stay = present.tried is not None and not has_lost_note
+            parts += prompts.present_answer_text(answer, present.outcome, may_stay=may_stay)
+            parts.append(prompts.NOTE_IS_REMOVED if has_lost_note else "")
         parts += map(prompts.sent_back_text, self._computation.sent_back)
         kind = return_type(self._ctx)
         returns = prompts.ANY_RESULT if kind is Any else _type_text(kind)
@@ -245,6 +248,7 @@ class Analysis:
         computation = self._computation
         tools = calls.used_tools
         actions = [_action_text(call.tool_name, call.args_as_json_str()) for call in calls.actions_taken]
+        actions[:0] = map(masked_text, self._ctx.task.notes.actions)
         if (earlier := computation.answer) is not None:
             tools = [*earlier.other_tools, *tools]
             actions = [*earlier.actions, *actions]

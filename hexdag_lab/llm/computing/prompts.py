@@ -25,6 +25,8 @@ Return {returns}. It will run on new data, so write no finding into it.
 Then reply in a few words that stand alone, with numbers only from its value."""
 ANY_RESULT = "a number, table, figure or dict"
 HIDES_INPUT = "Do not call {name} yourself: its definition hides the input of that name."
+NOTE_IS_REMOVED = """That answer follows a note which has been taken back. Answer anew, and keep only
+what the question and any notes below ask for."""
 
 # After a try
 NO_OUTPUT = "It has printed nothing."
@@ -71,14 +73,14 @@ def sent_back_text(answer: SentBack) -> str:
     return f"For earlier data, you have answered with this:\n{code}\nIt was sent back:\n{objections}"
 
 
-def present_answer_text(answer: CodeAnswer, outcome: str, *, works: bool) -> list[str]:
+def present_answer_text(answer: CodeAnswer, outcome: str, *, may_stay: bool) -> list[str]:
     """Return the parts of a prompt for an agent that is asked again. `outcome` is what its code gives now."""
     parts = [f"You have answered this step before, with the words:\n{framed_whole(answer.words, 'you')}"]
     if answer.source:
         parts.append(f"The present code:\n{framed_whole(answer.source, 'you')}\n{outcome}")
     else:
         parts.append("They were not computed, and the inputs may have changed since.")
-    if works:
+    if may_stay:
         parts.append("If that code should stay, ignore the request to define a function, and reply in words alone.")
     if answer.actions:
         actions = framed_whole("\n".join(answer.actions), "you")

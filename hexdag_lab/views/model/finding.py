@@ -14,10 +14,12 @@ from hexdag_lab.core.base.wording import spell_cost
 from hexdag_lab.core.dag.answer import NEW_WORDS, OFFERED_NOTES, REPAIR, steer_call
 from hexdag_lab.core.dag.code.display.exported_answers import question_of
 from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.dag.notes import NodeNote
 from hexdag_lab.core.dag.tasks import task_of
 from hexdag_lab.core.machine.answers import computes, standing_answer
 from hexdag_lab.core.machine.explain import answers as answer_words
 from hexdag_lab.core.machine.explain.outdated import why_outdated
+from hexdag_lab.core.machine.notes.older import dated_notes
 from hexdag_lab.core.machine.proposals import answer_reviews
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.steps.record import StepEntry
@@ -32,6 +34,7 @@ from hexdag_lab.serialization.preview import parts_of
 
 from . import findings
 from .answer_card import answer_facts
+from .before_note import HAS_EARLIER_ANSWER, add_earlier_answer, before_note
 from .finding_data import (
     AnswerRevision,
     FindingLine,
@@ -98,11 +101,20 @@ def finding_line(view: RunView, node: str) -> FindingLine:
     line["text"] = clean(masked_words(text), MAX_LINE)
     if line["state"] == "done":
         line["mark"] = _mark(state, node, answer)
+    elif not is_hidden(state, node) and before_note(view, node) is not None:
+        line["mark"] = HAS_EARLIER_ANSWER
     return line
 
 
 def finding_of(view: RunView, node: str) -> NodeFinding:
     """Return the finding of any node. While its answer is voted on, that is the proposed one."""
+    finding = _present_finding(view, node)
+    if not finding["is_hidden"] and (before := before_note(view, node)) is not None:
+        add_earlier_answer(finding, _present_finding(before.view, node), before.headline)
+    return finding
+
+
+def _present_finding(view: RunView, node: str) -> NodeFinding:
     state = view.state
     if (proposal := _open_answer(state, node)) is not None:
         return proposed_finding(view, proposal.id)
@@ -216,6 +228,7 @@ def _bare_finding(view: RunView, spec: NodeSpec, line: FindingLine) -> NodeFindi
         "proposal": "",
         "began": rec.began if rec.is_under_way else None,
         "stale_words": None,
+        "earlier": None,
         "error": "",
         "repair": "",
         "takes_notes": is_open and bool(spec.agent) and why_no_note(spec.name, rec, spec.agent) is None,
@@ -224,9 +237,16 @@ def _bare_finding(view: RunView, spec: NodeSpec, line: FindingLine) -> NodeFindi
 
 
 def _notes(state: RunState, node: str, version: int) -> list[FindingNote]:
-    given = state.nodes[node].notes.given if node in state.nodes else ()
+    given = dated_notes(state, node).given if node in state.nodes else ()
     notes = (note for note in given if note.version <= version and note.text not in OFFERED_NOTES)
-    return [{"by": safe_line(note.by), "text": safe(masked_words(note.text))} for note in notes]
+    return list(map(_shown_note, notes))
+
+
+def _shown_note(note: NodeNote) -> FindingNote:
+    shown_note = FindingNote(by=safe_line(note.by), text=safe(masked_words(note.text)))
+    if note.is_older:
+        shown_note["is_older"] = True
+    return shown_note
 
 
 def _open_answer(state: RunState, node: str) -> Proposal | None:
