@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from dataclasses import dataclass
-from hashlib import sha256
+from functools import partial
 from inspect import Parameter
-from typing import Any, NamedTuple, TypedDict
+from typing import Any, NamedTuple, NotRequired, TypedDict
 
 from pydantic_ai import RunContext as ToolContext
 from pydantic_ai import Tool
@@ -17,9 +18,11 @@ from hexdag_lab.agents.data_text import cut, pictures_in, value_text
 from hexdag_lab.agents.prompt_context import framed_whole
 from hexdag_lab.agents.shown_pictures import ShownPicture
 from hexdag_lab.core.base.codec import decode, encode
-from hexdag_lab.core.base.secrets import masked_text
+from hexdag_lab.core.base.secrets import masked_text, masked_words
+from hexdag_lab.core.base.wording import counted
 from hexdag_lab.core.dag.code.proposed_text.answer_function import (
     function_in,
+    names_defined_in,
     parameters_in,
     python_name,
     reads_any,
@@ -33,9 +36,9 @@ from hexdag_lab.serialization import stored, values
 from hexdag_lab.serialization.original import plain_original
 from hexdag_lab.serialization.picture import Picture
 from hexdag_lab.serialization.preview import preview_of
-from hexdag_lab.worker.context import CodeBlob, RunContext
+from hexdag_lab.worker.context import RunContext
 from hexdag_lab.worker.files.watch import with_declared_files
-from hexdag_lab.worker.sandbox.answers import call_answer
+from hexdag_lab.worker.sandbox.answers import call_answer, keep_blob, stored_output
 from hexdag_lab.worker.sandbox.scratch import CodeOutcome, SandboxFault, Scratch
 from hexdag_lab.worker.services import WorkerServices
 from hexdag_lab.worker.steps.invocation import keyed_by_inputs
@@ -45,6 +48,7 @@ from . import prompts
 
 MAX_PLOTS = 3  #: of one try
 MAX_PRINTED = 4000  #: characters of what a try has printed, and of its error
+_UNDEFINED = re.compile(r"NameError: name '(\w+)' is not defined")
 
 TryPlace = tuple[int, int]  #: of a try: the number of the model's answer, and of the call in that
 
@@ -58,6 +62,9 @@ class TryRecord(TypedDict):
     outcome: str  #: the end of `text`, which is about the lab's call of that function
     tried: Any  #: the encoded `Tried` of that call; None unless it has worked
     output: TryOutput
+    is_mute: NotRequired[bool]  #: that function has returned None, and has drawn nothing
+    figures_digest: NotRequired[str]
+    lost_files: NotRequired[list[str]]  #: those that the try or that function has written
 
 
 class TriedFunction(NamedTuple):
@@ -67,6 +74,7 @@ class TriedFunction(NamedTuple):
     outcome: str  #: its value or its error, for the model
     pictures: tuple[ShownPicture, ...]
     tried: Tried | None  #: None if it has failed
+    figures_digest: str = ""  #: see `CodeAnswer`
 
 
 class Tries:
@@ -80,6 +88,10 @@ class Tries:
         self._scratch = Scratch(ctx.task, services, inputs)
         # By place, since the calls of one answer run side by side.
         self._definitions: dict[TryPlace, TriedFunction] = {}
+        self._steps: dict[TryPlace, TryRecord] = {}
+        self._codes: dict[TryPlace, str] = {}
+        self._present_code = ""
+        self._keep = partial(keep_blob, ctx, services)
         self._matter = _matter_of(ctx.task.computation)
         self._is_sandboxed = ctx.task.computation.sandbox is not None
         self._has_fault = False
@@ -100,6 +112,7 @@ class Tries:
 
     def call_present_code(self, source: str) -> TriedFunction:
         """Run the code that the node has already. This is a step too."""
+        self._present_code = source
         return _definition_of(self._take_step("present_code", self._call, source))
 
     def without_code(self, value: Any) -> TriedFunction:
@@ -112,16 +125,37 @@ class Tries:
             return False
         return not reads_any(definition.source, self._ctx.node, self._variables)
 
+    def begin(self, code: str, place: TryPlace) -> None:
+        self._codes[place] = code
+
     def record(self, step: TryRecord, place: TryPlace) -> LabResult:
         """Note the outcome of a try, also of one that replays. Return what the model sees of it."""
-        lines = [step["text"]]
+        self._steps[place] = step
+        lines = [step["text"], *self._name_from_earlier_try(step, place)]
+        # Only earlier answers count, since the calls of this one may end in another order in a replay.
+        earlier_steps = [each for (number, _), each in self._steps.items() if number < place[0]]
+        if self._is_new_and_mute(step) and not any(map(self._is_new_and_mute, earlier_steps)):
+            lines.append(prompts.RETURNS_NONE)
+        if (files := step.get("lost_files")) and not any(each.get("lost_files") for each in earlier_steps):
+            lines += [prompts.LOSES_FILES, framed_whole(", ".join(files), TRY_TOOL)]
         if step["source"] is not None:
             definition = self._definitions[place] = _definition_of(step)
-            # Only earlier answers count, since the calls of this one may end in another order in a replay.
             earlier = (each for (number, _), each in self._definitions.items() if number < place[0])
             if self.reads_no_input(definition) and not any(map(self.reads_no_input, earlier)):
                 lines.append(prompts.READS_NO_INPUT)
         return LabResult("\n".join(lines), _shown(step["pictures"]))
+
+    def _is_new_and_mute(self, step: TryRecord) -> bool:
+        """Code that stands already may return None for new data, as when no order is late."""
+        return step.get("is_mute", False) and step["source"] != self._present_code
+
+    def _name_from_earlier_try(self, step: TryRecord, place: TryPlace) -> list[str]:
+        undefined = _UNDEFINED.search(step["output"]["error"])
+        if undefined is None or undefined[1] in self._variables:
+            return []
+        earlier_codes = [self._present_code, *(code for other, code in self._codes.items() if other < place)]
+        is_forgotten = any(undefined[1] in names_defined_in(code) for code in earlier_codes)
+        return [prompts.FORGOTTEN_NAME.format(name=undefined[1])] if is_forgotten else []
 
     def _take_step(self, name: str, run: Callable[[str], TryRecord], code: str) -> TryRecord:
         """Run some code as a step of the node, or replay that step."""
@@ -148,7 +182,7 @@ class Tries:
         printed, error = _excerpt(outcome.printed), _excerpt(outcome.traceback)
         output = "\n".join(filter(None, [printed, error]))
         step = self._new_record(None, "", error=error)
-        source = function_in(code, self._ctx.node)
+        source = function_in(code, self._ctx.node, self._variables)
         if outcome.error and tries_to_define(code, self._ctx.node):
             step["source"] = ""
         elif source is not None and not outcome.error:
@@ -158,10 +192,13 @@ class Tries:
         lines = [framed_whole(output, TRY_TOOL)] if output else []
         if step["outcome"]:
             lines.append(step["outcome"])
+        if step["tried"] is not None and outcome.plots and not step["pictures"]:
+            lines.append(prompts.PLOTS_OF_TRY.format(name=self._name))
         if len(pictures) > MAX_PLOTS:
             lines.append(prompts.MORE_PLOTS.format(most=MAX_PLOTS, count=len(pictures)))
         step["text"] = "\n".join(lines) or prompts.NO_OUTPUT
         step["pictures"] = pictures[:MAX_PLOTS]
+        step["lost_files"] = sorted({*step.get("lost_files", ()), *map(masked_text, outcome.lost_files)})
         step["output"]["printed"] = printed
         step["output"]["seconds"] += outcome.seconds
         return step
@@ -177,10 +214,20 @@ class Tries:
             text = prompts.CALL_FAILS.format(name=name, error=framed_whole(error, TRY_TOOL))
             return self._new_record(source, text, error=error, seconds=outcome.seconds)
         value = value_text(outcome.value)
-        text = prompts.VALUE.format(name=name, value=framed_whole(value, TRY_TOOL))
-        step = self._new_record(source, text, value=value, seconds=outcome.seconds)
-        step["pictures"] = pictures_in(outcome.value)
-        step["tried"] = encode(self._stored(outcome))
+        lines = [prompts.VALUE.format(name=name, value=framed_whole(value, TRY_TOOL))]
+        if outcome.plots:
+            lines.append(prompts.DRAWS.format(figures=counted(len(outcome.plots), "figure")))
+        if warnings := masked_words("\n".join(outcome.warnings)):
+            lines.append(prompts.WARNS.format(warnings=framed_whole(warnings, TRY_TOOL)))
+            value += f"\n{warnings}"
+        step = self._new_record(source, "\n".join(lines), value=value, seconds=outcome.seconds)
+        step["pictures"] = [*pictures_in(outcome.value), *outcome.plots]
+        step["is_mute"] = outcome.value is None and not outcome.plots
+        step["lost_files"] = [*map(masked_text, outcome.lost_files)]
+        tried = self._stored(outcome)
+        step["tried"] = encode(tried)
+        if outcome.plots and tried.output is not None:
+            step["figures_digest"] = tried.output.sha256
         return step
 
     def _new_record(
@@ -200,14 +247,10 @@ class Tries:
         result = original.kept() if original.size <= values.INLINE else stored.write(original, self._keep)
         preview = stored.keep(preview_of(outcome.value)._asdict(), self._keep)
         files = with_declared_files(self._ctx.task, outcome.files)
-        return Tried(NodeState.SUCCEEDED, 0, seconds=outcome.seconds, result=result, preview=preview, files=files)
-
-    def _keep(self, data: bytes) -> str:
-        if self._services.keep is not None:
-            return self._services.keep(data)
-        digest = sha256(data).hexdigest()
-        self._ctx._send(CodeBlob(digest, data))  # the lab stores it before it reads the next report
-        return digest
+        output = stored_output(self._ctx, self._services, outcome)
+        return Tried(
+            NodeState.SUCCEEDED, 0, seconds=outcome.seconds, result=result, preview=preview, files=files, output=output
+        )
 
 
 def _excerpt(text: str) -> str:
@@ -224,7 +267,8 @@ def _matter_of(computation: Computation) -> list[str]:
 
 def _definition_of(step: TryRecord) -> TriedFunction:
     tried = None if step["tried"] is None else decode(step["tried"])
-    return TriedFunction(step["source"] or "", step["outcome"], _shown(step["pictures"]), tried)
+    figures_digest = step.get("figures_digest", "")
+    return TriedFunction(step["source"] or "", step["outcome"], _shown(step["pictures"]), tried, figures_digest)
 
 
 def _shown(pictures: list[Picture]) -> tuple[ShownPicture, ...]:
@@ -243,5 +287,6 @@ class _RecordingToolset(WrapperToolset[None]):
         responses = [message for message in ctx.messages if isinstance(message, ModelResponse)]
         call_ids = [call.tool_call_id for call in responses[-1].tool_calls]
         place = (len(responses), call_ids.index(ctx.tool_call_id or ""))
+        self.tries.begin(tool_args["code"], place)
         step = await super().call_tool(name, tool_args, ctx, tool)
         return self.tries.record(step, place)

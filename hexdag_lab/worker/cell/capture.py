@@ -33,9 +33,14 @@ Keep = Callable[[bytes], str]
 
 
 class NoCell:
-    """Stands in for `Cell` in a run that no notebook has defined, and records nothing."""
+    """Stands in for `Cell` in a run that no notebook has defined, and records nothing.
+
+    `output` is what a sandbox has recorded in its place."""
 
     copy: Tee | None = None
+
+    def __init__(self, output: ValueRef | None = None) -> None:
+        self._output = output
 
     def recording(self, printed: Printed) -> AbstractContextManager[None]:
         """Do nothing."""
@@ -52,8 +57,8 @@ class NoCell:
         """Do nothing."""
 
     def kept(self, keep: Keep | None, *, final: bool = True) -> ValueRef | None:
-        """Return None."""
-        return None
+        """Return the output that it was given."""
+        return self._output
 
 
 class Cell:

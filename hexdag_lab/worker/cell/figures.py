@@ -40,9 +40,14 @@ def was_shown(figure: Any, recording: Recording) -> bool:
     return _shown_in.get(figure) is recording
 
 
+def is_empty(figure: Any) -> bool:
+    """Whether nothing is drawn on a figure."""
+    return not figure.get_children()[1:]  # the first child is the background
+
+
 def show(figure: Any, recording: Recording) -> None:
     """Add a figure to a recording, unless it is empty."""
-    if figure.get_children()[1:] and recording.has_room():  # the first child is the background
+    if not is_empty(figure) and recording.has_room():
         try:
             recording.display({"text/plain": repr(figure), "image/png": png_of(figure)})
         except Exception as error:  # such as a label with bad TeX; the result does not depend on it

@@ -2,24 +2,31 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
+from hashlib import sha256
 from typing import Any, get_type_hints
 
 from pydantic import ConfigDict, PydanticUserError, TypeAdapter, ValidationError
 
 from hexdag_lab.core.base.errors import NoRetry, SchemaError
-from hexdag_lab.core.base.secrets import masked_text
+from hexdag_lab.core.base.secrets import masked_text, masked_words
 from hexdag_lab.core.dag.answer import REPAIR, steer_call
 from hexdag_lab.core.dag.code.proposed_text.answer_function import parameters_in, python_name
 from hexdag_lab.core.dag.tasks import do_task
+from hexdag_lab.core.runs.value import ValueRef
+from hexdag_lab.serialization import stored, values
+from hexdag_lab.serialization.answer_output import AnswerOutput
 from hexdag_lab.worker.code_inputs import holds_secret, variable_names
-from hexdag_lab.worker.context import RunContext, context
+from hexdag_lab.worker.context import CodeBlob, RunContext, context
 from hexdag_lab.worker.failures import ExplainedFailure, failure_of
 from hexdag_lab.worker.files.watch import note_sandbox_files
-from hexdag_lab.worker.services import current_services
+from hexdag_lab.worker.services import WorkerServices, current_services
 
+from .job import SMALL
 from .scratch import CodeOutcome, Scratch
 
 
@@ -29,14 +36,36 @@ def run_answer(inputs: dict[str, Any]) -> Any:
     assert ctx.task.computation is not None
     assert ctx.task.computation.answer is not None
     ctx.notes()  # after this look, a further note makes the node start again, and its agent is asked
-    scratch = Scratch(ctx.task, current_services.get(), inputs_for_code(ctx, inputs))
+    services = current_services.get()
+    scratch = Scratch(ctx.task, services, inputs_for_code(ctx, inputs))
     outcome = call_answer(ctx, scratch, ctx.task.computation.answer.source)
     if outcome.error:
         fix = steer_call(ctx.task.run, ctx.node, REPAIR)
         error = SchemaError(f"the code of {ctx.node} has failed: {outcome.error}; to ask for a repair, call {fix}")
         raise ExplainedFailure(replace(failure_of(NoRetry(error)), trace=masked_text(outcome.trace)))
     note_sandbox_files(outcome.files)
+    ctx._output = stored_output(ctx, services, outcome)
     return outcome.value
+
+
+def stored_output(ctx: RunContext, services: WorkerServices, outcome: CodeOutcome) -> ValueRef | None:
+    """Store the warnings and figures of a function's call, as the output of its node; None if it has none."""
+    output = AnswerOutput(tuple(map(masked_words, outcome.warnings)), outcome.plots)
+    if ctx._scope.attempt.is_private:
+        output = output.without_data()
+    if not (items := output.to_items()):
+        return None
+    reference = values.kept("json", json.dumps(items).encode())
+    return reference if reference.size <= SMALL else stored.as_blob(reference, partial(keep_blob, ctx, services))
+
+
+def keep_blob(ctx: RunContext, services: WorkerServices, data: bytes) -> str:
+    """Write a blob, also from a worker that cannot reach the blob store, and return its name."""
+    if services.keep is not None:
+        return services.keep(data)
+    digest = sha256(data).hexdigest()
+    ctx._send(CodeBlob(digest, data))  # the lab stores it before it reads the next report
+    return digest
 
 
 def inputs_for_code(ctx: RunContext, inputs: Mapping[str, Any]) -> dict[str, Any]:

@@ -146,7 +146,7 @@ class _DisplayedItem(Checked):
 _OUTPUT = TypeAdapter(list[_PrintedItem | _DisplayedItem])
 
 
-def checked_output(data: bytes) -> list[dict[str, Any]]:
+def checked_output(data: bytes, *, picture_room: int = MOST_PICTURES) -> list[dict[str, Any]]:
     """Return the items of a recording that are text or PNG pictures. Of too many, the first and the last are kept."""
     try:
         if len(data) > MOST_OUTPUT:
@@ -155,7 +155,7 @@ def checked_output(data: bytes) -> list[dict[str, Any]]:
     except ValueError:
         return [_remark("its output is not shown, because it is not valid")]
     kept: dict[int, dict[str, Any]] = {}
-    text_room, picture_room = 2 * MOST_TEXT, MOST_PICTURES
+    text_room = 2 * MOST_TEXT
     for place in sorted(range(len(items)), key=lambda place: min(place, len(items) - 1 - place)):
         item = items[place]
         if isinstance(item, _PrintedItem):

@@ -13,6 +13,7 @@ import threading
 from base64 import b64decode
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import AbstractContextManager, nullcontext
+from dataclasses import replace
 from functools import cache
 from hashlib import sha256
 from typing import Any, NamedTuple
@@ -21,22 +22,27 @@ from hexdag_lab.core.base.errors import HexdagError, NoRetry, SchemaError
 from hexdag_lab.core.base.wording import size
 from hexdag_lab.core.dag.answer import steer_call
 from hexdag_lab.core.dag.answer_places import refusal_of_place
+from hexdag_lab.core.dag.code.proposed_text.answer_function import usual_imports
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.wiring import MANY
 from hexdag_lab.core.runs.attempt import Input, Task
 from hexdag_lab.core.runs.failure import Failure
 from hexdag_lab.core.runs.files import Files
 from hexdag_lab.core.runs.sandbox import Confined, describe_denials, sandbox_that_allows
+from hexdag_lab.core.runs.surroundings import Surroundings
 from hexdag_lab.pickling.ship import pack
 from hexdag_lab.serialization import plain
 from hexdag_lab.serialization.picture import Picture
 from hexdag_lab.support.stopped import Stopped
+from hexdag_lab.worker.cell.recording import OutputItem
+from hexdag_lab.worker.files.stamps import working_directory
 from hexdag_lab.worker.process.shared_loop import off_the_loop
 from hexdag_lab.worker.services import WorkerServices
 
 from . import confine
 from .attempt import ConfinedAttempt
-from .displays import checked_output
+from .denials import requests_in, written
+from .displays import MOST_OUTPUT, checked_output
 from .exchange import Exchanged
 from .outage import is_disk_full
 from .reply import ChildReply, failure_without_reply, reply_of
@@ -64,6 +70,8 @@ class CodeOutcome(NamedTuple):
     trace: str  #: the lines of the code that have led to the error
     seconds: float
     files: Files | None  #: those that the code has read; None if it has failed, or they were not watched
+    warnings: tuple[str, ...] = ()  #: of a function, a line each
+    lost_files: tuple[str, ...] = ()  #: those that the code has written, and that have ended with its sandbox
 
     @property
     def traceback(self) -> str:
@@ -90,8 +98,9 @@ class Scratch:
             self._attempt_for(run_cell, {}, {}).warm_up()
 
     def run_cell(self, source: str) -> CodeOutcome:
-        """Run a text like a notebook's cell, with the inputs as its variables."""
-        return self._run(run_cell, {"source": source}, self._values)
+        """Run a text like a notebook's cell, with the inputs, `pd`, `np` and `plt` as its variables."""
+        imports = usual_imports(source, self._values)
+        return self._run(run_cell, {"source": source, "imports": imports}, self._values)
 
     def call_function(self, source: str, name: str, parameters: tuple[str, ...]) -> CodeOutcome:
         """Call the function that a text defines, with the inputs that it has parameters for."""
@@ -125,7 +134,7 @@ class Scratch:
                 raise self._fault(str(error)) from error
             if got.withdrawn:
                 raise Stopped
-            return self._outcome_of(got, attempt)
+            return self._outcome_of(got, attempt, is_call=function is call_function)
 
     def _slot(self) -> AbstractContextManager[None]:
         seat = self._services.seat
@@ -168,14 +177,22 @@ class Scratch:
             task,
             lambda message: None,
             self._services,
+            surroundings=self._surroundings(),
             defaults=_REPEATABLE,
             shared_inputs=[given.shared for given in inputs.values() if given.shared is not None],
             imports=("matplotlib",) if _DRAWS.search(params.get("source", "")) else (),
         )
 
+    def _surroundings(self) -> Surroundings | None:
+        """The worker's own settings would not do: it takes those of Matplotlib only once it has imported that."""
+        surroundings = self._services.surroundings
+        if surroundings is None:
+            return None
+        return replace(surroundings, environment={}, assigned=())  # as on a pool of threads
+
     # -- from the child
 
-    def _outcome_of(self, got: Exchanged, attempt: ConfinedAttempt) -> CodeOutcome:
+    def _outcome_of(self, got: Exchanged, attempt: ConfinedAttempt, *, is_call: bool) -> CodeOutcome:
         if got.code is None:
             raise self._fault("the process that supervises the sandbox has died; run the node again")
         reply = reply_of(got)
@@ -192,7 +209,15 @@ class Scratch:
         if error and is_disk_full():
             raise self._fault("its temporary folder is full; free some space, and run the node again")
         seconds = got.seconds if reply is None else min(reply.report.seconds, got.seconds)
-        return CodeOutcome(*_prints_and_plots(output), value, error, trace, seconds, files)
+        items = checked_output(output, picture_room=MOST_OUTPUT)
+        warnings = _lines_of_stderr(items) if is_call else ()
+        printed, plots = _prints_and_plots(items)
+        return CodeOutcome(printed, plots, value, error, trace, seconds, files, warnings, self._lost_files(got))
+
+    def _lost_files(self, got: Exchanged) -> tuple[str, ...]:
+        if self._computation.sandbox is None:  # the code has written into the user's own folder
+            return ()
+        return written(requests_in(got.requests), working_directory())
 
     def _why_stopped(self, got: Exchanged, memory: int) -> str:
         seconds = self._computation.seconds
@@ -248,9 +273,14 @@ def _value_in(reply: ChildReply) -> tuple[Any, str]:
         return None, _INVALID_REPLY
 
 
-def _prints_and_plots(output: bytes) -> tuple[str, tuple[Picture, ...]]:
+def _lines_of_stderr(items: list[OutputItem]) -> tuple[str, ...]:
+    text = "".join(item["text"] for item in items if item.get("stream") == "stderr")
+    return tuple(text.splitlines())
+
+
+def _prints_and_plots(items: list[OutputItem]) -> tuple[str, tuple[Picture, ...]]:
     texts, plots = [], []
-    for item in checked_output(output):
+    for item in items:
         if "stream" in item:
             texts.append(item["text"])
         elif "image/png" not in item["data"]:

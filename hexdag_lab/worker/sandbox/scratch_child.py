@@ -4,18 +4,20 @@ from __future__ import annotations
 
 import ast
 import linecache
-import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
+from types import ModuleType
 from typing import Any
 
 from hexdag_lab.core.runs.failure import Failure
 from hexdag_lab.serialization import plain
+from hexdag_lab.support.import_hooks import on_import
 from hexdag_lab.support.open_figures import close
 from hexdag_lab.worker.cell import figures
 from hexdag_lab.worker.cell.recording import current
 from hexdag_lab.worker.failures import FRAME, ExplainedFailure, failure_of, frames_in
 
+from .function_output import FigureLog, WarningLog
 from .job import PlainResult
 from .scratch_results import encode_result
 
@@ -23,18 +25,27 @@ FILE = "<code>"
 CODE_ERROR = "CodeError"  #: the kind of a failure whose message is an error of the code, as its model gets it
 MAX_TRACE, MAX_MESSAGE = 3000, 3000  #: characters
 #: Without a terminal, pandas would show only the columns that fit into 80 characters.
-_TABLE_OPTIONS = {"max_rows": 60, "min_rows": 10, "max_columns": 40, "width": 240, "max_colwidth": 80}
+_PANDAS_OPTIONS = {"max_rows": 60, "min_rows": 10, "max_columns": 40, "width": 240, "max_colwidth": 80}
+#: Polars would show ten rows and eight columns, and its borders would take the room of values.
+_POLARS_OPTIONS = {
+    "tbl_rows": 60,
+    "tbl_cols": 40,
+    "tbl_width_chars": 4000,
+    "fmt_str_lengths": 80,
+    "fmt_table_cell_list_len": 20,
+    "tbl_formatting": "NOTHING",
+}
 
 
-def run_cell(source: str, inputs: dict[str, Any]) -> PlainResult:
-    """Run a text like a notebook's cell, and show the value of its last line."""
-    if (pandas := sys.modules.get("pandas")) is not None:
-        for option, value in _TABLE_OPTIONS.items():
-            pandas.set_option(f"display.{option}", value)
+def run_cell(source: str, imports: str, inputs: dict[str, Any]) -> PlainResult:
+    """Run a text like a notebook's cell, after some `imports`, and show the value of its last line."""
+    on_import("pandas", _widen_pandas)
+    on_import("polars", lambda polars: polars.Config(**_POLARS_OPTIONS))
     with _describing_errors():
         tree = _parse(source)
         last_line = tree.body.pop() if tree.body and isinstance(tree.body[-1], ast.Expr) else None
         variables = {**inputs, "__name__": "__main__"}
+        exec(imports, variables)
         exec(_compile(tree, "exec"), variables)
         if isinstance(last_line, ast.Expr):
             _show(eval(_compile(ast.Expression(last_line.value), "eval"), variables))
@@ -42,11 +53,25 @@ def run_cell(source: str, inputs: dict[str, Any]) -> PlainResult:
 
 
 def call_function(source: str, name: str, inputs: dict[str, Any]) -> PlainResult:
-    """Call the function that a text defines. The inputs exist only as its parameters."""
+    """Call the function that a text defines. The inputs exist only as its parameters.
+
+    Its warnings become the lines of stderr, and the figures that it does not return are displayed."""
+    recording = current.get()
+    assert recording is not None
+    WarningLog(recording, FILE).install()
+    figure_log = FigureLog(recording)
+    figure_log.install()
     with _describing_errors():
         variables: dict[str, Any] = {"__name__": "__main__"}
         exec(_compile(_parse(source), "exec"), variables)
-        return PlainResult(encode_result(variables[name](**inputs)))
+        result = encode_result(variables[name](**inputs))
+        figure_log.show(result)
+    return PlainResult(result)
+
+
+def _widen_pandas(pandas: ModuleType) -> None:
+    for option, value in _PANDAS_OPTIONS.items():
+        pandas.set_option(f"display.{option}", value)
 
 
 def _parse(source: str) -> ast.Module:
