@@ -5,8 +5,16 @@ from __future__ import annotations
 from hexdag_lab.agents.prompt_context import framed_lines
 from hexdag_lab.core.dag.answer import NEW_WORDS
 from hexdag_lab.core.machine.explain.answers import ShownAnswer, describe_stale
+from hexdag_lab.serialization.answer_output import AnswerOutput
 
 WORDS_NEED_ROWS = "not shown, because they quote the data; that needs rows=True"
+
+
+def warnings_lines(output: AnswerOutput, node: str, tokens: int, *, rows: bool) -> list[str]:
+    """Return what its function has warned of. Without `rows`, that is only the categories."""
+    categories = (warning.partition(":")[0] for warning in output.warnings)
+    text = "\n".join(output.warnings if rows else categories)
+    return [f"warnings: {framed_lines(text, f'warnings of {node}', tokens)}"] if text else []
 
 
 def words_text(answer: ShownAnswer, tokens: int, *, rows: bool) -> str:

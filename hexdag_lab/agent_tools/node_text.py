@@ -15,10 +15,12 @@ from hexdag_lab.core.machine.explain.answers import answer_of_node
 from hexdag_lab.core.machine.explain.outdated import outdated
 from hexdag_lab.core.machine.queues.table import is_stage
 from hexdag_lab.lab import Run
+from hexdag_lab.runtime.publish.answer_outputs import output_of_node
+from hexdag_lab.runtime.publish.run_view import reader_of
 from hexdag_lab.serialization.preview import Preview, parts_of
 from hexdag_lab.worker.failures import shortened
 
-from .answer_text import words_text
+from .answer_text import warnings_lines, words_text
 from .assistant_view import AssistantView
 from .source_text import function_text
 
@@ -42,6 +44,8 @@ def node_text(run: Run | AssistantView, name: str, parts: Sequence[NodePart] = (
     answer = None if name in seen.hidden else answer_of_node(view.state, name)
     if answer is not None and "result" in wanted:
         told.append(f"words: {words_text(answer, left // 3, rows=seen.values) or 'nothing'}")
+        output = output_of_node(view.state, name, reader_of(view))
+        told[-1] = "\n".join([told[-1], *warnings_lines(output, name, left // 6, rows=seen.values)])
         left = max(0, left - tokens_of(told[-1]))
         if answer.code and not parts:
             wanted.append("source")

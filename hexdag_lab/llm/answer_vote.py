@@ -53,6 +53,7 @@ async def vote_on_answer(mind: Mind, context: Context) -> Ballot:
     parts = {"The inputs": answer.inputs, "The code": answer.source, "Its result": result_text}
     if not answer.source:
         parts = {"The inputs": answer.inputs}
+    parts["Its warnings"] = "\n".join(await asyncio.to_thread(lambda: answer.warnings))
     goal = masked_words(state.discussion.goal)
     goal = "" if goal == answer.question else goal
     prompt = [goal_text(mind, goal)] if goal or mind.goal else []
@@ -87,7 +88,8 @@ def _read_result(answer: ProposedAnswer) -> tuple[str, tuple[ShownPicture, ...]]
     if not answer.has_result:
         return "There is none yet, because an input has changed. Judge the code.", ()
     result = answer.result
-    return masked_words(value_text(result)), tuple(ShownPicture(picture.png) for picture in pictures_in(result))
+    pictures = [*pictures_in(result), *answer.figures]
+    return masked_words(value_text(result)), tuple(ShownPicture(picture.png) for picture in pictures)
 
 
 def _answers_above(answer: ProposedAnswer) -> list[str]:

@@ -37,6 +37,7 @@ from hexdag_lab.core.runs.attempt import Task, content_of
 from hexdag_lab.core.runs.planners import PlannerPast
 from hexdag_lab.core.runs.question import Ask, Question, find_repeated
 from hexdag_lab.core.runs.run import Bookmark, Tried
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.model_calls.recorder import current_recorder
 from hexdag_lab.pickling.ship import pack
 from hexdag_lab.pickling.tool_marks import with_tools
@@ -175,6 +176,7 @@ class RunContext:
     _earlier: EarlierCalls = field(init=False, repr=False)
     _earlier_cases: earlier_steps.EarlierCases | None = field(default=None, init=False, repr=False)
     _replayed: dict[str, str] = field(default_factory=dict, init=False, repr=False)  # in a study: its decisions
+    _output: ValueRef | None = field(default=None, init=False, repr=False)  # of an answer's function, from its sandbox
 
     def __post_init__(self) -> None:
         self._earlier = EarlierCalls(self.task)

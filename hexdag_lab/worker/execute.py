@@ -255,7 +255,7 @@ class _Attempt:
                 # Keep the default (None), but turn the node's own preview function off: it would only get that None.
                 preview = None if preview is None else False
             result = _hold_result(value, services) if task.computation is None else plain_original(value)
-            showing = Showing(cell, services.keep)
+            showing = Showing(cell if ctx._output is None else NoCell(ctx._output), services.keep)
             showing.begin(value, result, preview, ctx.metrics)
         # The result's buffers are copied later if anything still refers to them. So drop the value, and the inputs,
         # which the node may have returned. Returning is not enough: the node may have kept a traceback with this frame.

@@ -10,6 +10,7 @@ from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.machine.messages import CallsReported
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.model_calls import Grants
+from hexdag_lab.core.runs.surroundings import Surroundings
 from hexdag_lab.model_calls.recorder import Recorder
 from hexdag_lab.serialization.original import Original, UncopiedValue, original
 from hexdag_lab.worker.results.recent import Recent
@@ -59,6 +60,7 @@ class WorkerServices(NamedTuple):
     has_peers: bool = False  #: whether its pool may have other processes
     ask_directly: Callable[[str, CallsReported], Grants | None] | None = None  #: see `DirectLine.ask`
     wrap_link: Callable[[LabLink], LabLink] = lambda link: link  #: see `DryJob`
+    surroundings: Surroundings | None = None  #: those of the user's program, if this worker has taken them
 
 
 #: Those of the running attempt, if its node computes. It starts sandboxes with them.

@@ -338,6 +338,8 @@ def _replay(options: argparse.Namespace) -> None:
 def _result(options: argparse.Namespace) -> None:
     from hexdag_lab.core.machine.explain.answers import answer_of_node
     from hexdag_lab.core.machine.explain.outdated import outdated
+    from hexdag_lab.runtime.publish.answer_outputs import output_of_node
+    from hexdag_lab.runtime.publish.run_view import reader_of
     from hexdag_lab.views.render.terminal_answers import answer_parts, print_code, result_parts
 
     with watched(options.store) as lab:
@@ -349,7 +351,8 @@ def _result(options: argparse.Namespace) -> None:
             parts = list(result_parts(result))
         else:
             print_code(console, answer.code)  # first, since a terminal keeps the last lines in sight
-            parts = list(answer_parts(view.id, answer, result))
+            output = output_of_node(view.state, options.node, reader_of(view))
+            parts = list(answer_parts(view.id, answer, result, output))
         for part in parts:
             console.print(part)
         if node.state != "SUCCEEDED":

@@ -100,6 +100,8 @@ class CodeAnswer:
     model: str = field(default="", kw_only=True)
     copied_from: str = field(default="", kw_only=True)
     columns: FrozenDict[str] = field(default=FrozenDict(), kw_only=True)
+    #: that of the output with the figures that its function has drawn for the words; empty if it has drawn none
+    figures_digest: str = field(default="", kw_only=True)
 
     def is_for(self, question: str, notes: Iterable[str]) -> bool:
         """Whether it answers the question with this digest, and follows these notes."""

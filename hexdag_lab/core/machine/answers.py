@@ -168,7 +168,17 @@ def why_words_are_stale(state: RunState, name: str) -> str:
         return "earlier data"
     if result is not None and result_digest(state, name) != answer.result_digest:
         return "an earlier result"
+    if result is not None and has_other_figures(state, name):
+        return "an earlier result"
     return ""
+
+
+def has_other_figures(state: RunState, name: str) -> bool:
+    """Whether a node's words were written for figures that its function no longer draws. They are not in its result."""
+    answer, output = state.dag.nodes[name].answer, state.nodes[name].output
+    if answer is None or not answer.figures_digest:
+        return False
+    return output is None or output.sha256 != answer.figures_digest
 
 
 def computation_of(state: RunState, name: str) -> Computation | None:

@@ -267,6 +267,7 @@ class Analysis:
             actions=tuple(dict.fromkeys(actions)),
             reads_no_input=self._tries.reads_no_input(definition),
             model=self._agent.model,
+            figures_digest=definition.figures_digest,
             note_texts=tuple(map(masked_words, self._reader.notes)),
             rows_digest=rows_digest(definition.tried.result, definition.tried.files),
         )

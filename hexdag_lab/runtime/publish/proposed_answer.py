@@ -19,10 +19,10 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.runs.computation import AnswerAbove
 from hexdag_lab.core.runs.run import Tried
-from hexdag_lab.core.runs.value import ValueRef
+from hexdag_lab.serialization.picture import Picture
 from hexdag_lab.serialization.preview import NONE, Preview
 
-ReadResultOf = Callable[[str, int, ValueRef], Any]
+from .answer_outputs import ReadResultOf, proposed_output
 
 
 def _answers_for_voters(state: RunState, node: str) -> tuple[AnswerAbove, ...]:
@@ -115,6 +115,16 @@ class ProposedAnswer:
         """The result as screens show it, with its pictures. Its kind is "none" if the result is hidden."""
         tried = self._tried
         return NONE if tried is None or self.hidden else self._preview(self._read, self.node, tried)
+
+    @property
+    def warnings(self) -> tuple[str, ...]:
+        """What the code has warned of, a line each. If the result is hidden, only their categories are named."""
+        return proposed_output(self._state, self._proposal, self._read).warnings
+
+    @property
+    def figures(self) -> tuple[Picture, ...]:
+        """Those that the code has drawn, and has not returned; empty if the result is hidden."""
+        return proposed_output(self._state, self._proposal, self._read).figures
 
     @property
     def review(self) -> AnswerReview:

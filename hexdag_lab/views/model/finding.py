@@ -16,7 +16,7 @@ from hexdag_lab.core.dag.code.display.exported_answers import question_of
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.notes import NodeNote
 from hexdag_lab.core.dag.tasks import task_of
-from hexdag_lab.core.machine.answers import computes, standing_answer
+from hexdag_lab.core.machine.answers import computes, has_other_figures, standing_answer
 from hexdag_lab.core.machine.explain import answers as answer_words
 from hexdag_lab.core.machine.explain.outdated import why_outdated
 from hexdag_lab.core.machine.notes.older import dated_notes
@@ -29,11 +29,13 @@ from hexdag_lab.core.runs.plan import why_no_note
 from hexdag_lab.core.runs.run import NodeRecord, NodeState, Tried
 from hexdag_lab.core.votes.ballot import Choice
 from hexdag_lab.runtime.publish import run_view
+from hexdag_lab.runtime.publish.answer_outputs import output_of_node, proposed_output
 from hexdag_lab.runtime.publish.run_view import RunView
 from hexdag_lab.serialization.preview import parts_of
 
 from . import findings
 from .answer_card import answer_facts
+from .answer_output import WARNS, warning_remarks, with_figures
 from .before_note import HAS_EARLIER_ANSWER, add_earlier_answer, before_note
 from .finding_data import (
     AnswerRevision,
@@ -101,6 +103,8 @@ def finding_line(view: RunView, node: str) -> FindingLine:
     line["text"] = clean(masked_words(text), MAX_LINE)
     if line["state"] == "done":
         line["mark"] = _mark(state, node, answer)
+        if not line["mark"] and output_of_node(state, node, run_view.reader_of(view)).warnings:
+            line["mark"] = WARNS
     elif not is_hidden(state, node) and before_note(view, node) is not None:
         line["mark"] = HAS_EARLIER_ANSWER
     return line
@@ -136,6 +140,9 @@ def _present_finding(view: RunView, node: str) -> NodeFinding:
         return finding
 
     finding["result"] = [remark(HIDDEN)] if finding["is_hidden"] else _result(view, node, rec) or [remark(NO_PREVIEW)]
+    output = output_of_node(state, node, run_view.reader_of(view))
+    finding["result"] = with_figures(finding["result"], output)
+    finding["remarks"] += warning_remarks(output)
     if cause := why_outdated(state, node, view.behind):
         finding["remarks"].insert(0, f"Stale: {safe(cause)}")
     if approved is not None:
@@ -167,6 +174,7 @@ def proposed_finding(view: RunView, proposal: str) -> NodeFinding:
     finding["notes"] = _notes(state, answer.node, record.checked)
     if (alert := answer_words.answer_alert(state, record)) is not None:
         finding["remarks"] = [alert["headline"], *alert["details"]]
+    finding["remarks"] += warning_remarks(proposed_output(state, record, run_view.reader_of(view)))
     result = [] if answer.is_hidden else _tried_result(view, record)
     earlier = _answer_before(state, record)
     if earlier is not None and result and (earlier_result := _tried_result(view, earlier)):
@@ -355,13 +363,15 @@ def _tried_result(view: RunView, proposal: Proposal) -> list[ResultPart]:
     answer = run_view.ProposalView(proposal, view.state).proposed_answer
     if tried is None or answer is None or answer.hidden:
         return []
-    return _result(view, proposal.answered_node, tried, proposal.id)
+    output = proposed_output(view.state, proposal, run_view.reader_of(view))
+    return with_figures(_result(view, proposal.answered_node, tried, proposal.id), output)
 
 
 def _stale_words(view: RunView, finding: NodeFinding, cause: str, approved: Proposal | None) -> StaleWords:
     node = finding["node"]
     answer, result = view.dag.nodes[node].answer, view.state.nodes[node].result
     is_same = answer is not None and result is not None and answer.result_digest == result.sha256
+    is_same = is_same and not has_other_figures(view.state, node)
     earlier = [] if approved is None or is_same or finding["is_hidden"] else _tried_result(view, approved)
     change = compare_results(finding["result"], earlier).summary if earlier else ""
     if is_same and _has_run_again(view, node):

@@ -138,12 +138,16 @@ def _parts_of_piece(piece: Any, name: str) -> list[ResultPart]:
     if isinstance(piece, Grid):
         return [table_part(piece, name)]
     if isinstance(piece, Picture) and len(piece.png) <= MAX_PICTURE:
-        return [_picture(b64encode(piece.png).decode(), name)]
+        return [picture_part(piece, name)]
     if table_cells.is_number(piece):
         return [{"kind": "number", "name": name, "text": table_cells.format_single(piece, name)}]
     if is_scalar(piece) and not isinstance(piece, str):
         return [{"kind": "text", "name": name, "text": table_cells.format_single(piece, name)}]
     return parts_of_preview(preview_of(piece), name)
+
+
+def picture_part(picture: Picture, name: str) -> ResultPart:
+    return _picture(b64encode(picture.png).decode(), name)
 
 
 def _picture(base64: str, name: str) -> ResultPart:

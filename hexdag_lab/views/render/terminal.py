@@ -41,6 +41,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.core.runs.sandbox import UNCONFINED
+from hexdag_lab.runtime.publish.answer_outputs import proposed_output
 from hexdag_lab.runtime.publish.answer_results import proposed_result
 from hexdag_lab.runtime.publish.receipts import VersionScore
 from hexdag_lab.runtime.publish.run_view import Read
@@ -308,7 +309,8 @@ def card(
     reason, source, objective = shown["reason"], reviewed.diff.with_steps, shown["objective"]
     lines: list[RenderableType] = [*alert_lines(shown["alerts"]), *study_lines(state, proposal, with_texts=True)]
     if (answer := proposed_answer(state, proposal)) is not None:
-        lines += answer_parts(state.run, answer, proposed_result(state, proposal, read))
+        output = proposed_output(state, proposal, read)
+        lines += answer_parts(state.run, answer, proposed_result(state, proposal, read), output)
     elif proposal.title:
         lines.append(Text(proposal.title, "bold"))
     lines += [Text(line, "dim") for line in shown["thread"]]

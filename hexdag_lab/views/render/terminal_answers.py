@@ -12,18 +12,24 @@ from rich.table import Table
 from rich.text import Text
 
 from hexdag_lab.core.base.safe_text import safe, safe_line
+from hexdag_lab.core.base.wording import counted
 from hexdag_lab.core.dag.answer import NEW_WORDS
 from hexdag_lab.core.machine.explain.answers import ShownAnswer, describe_stale
+from hexdag_lab.serialization.answer_output import AnswerOutput
 from hexdag_lab.serialization.preview import Preview, parts_of
 
 MAX_ROWS, MAX_COLUMNS = 12, 6  #: of a table
+_IN_DASHBOARD = "which the dashboard shows: hexdag-lab serve"
 
 
-def answer_parts(run: str, answer: ShownAnswer, result: Preview) -> Iterator[RenderableType]:
+def answer_parts(run: str, answer: ShownAnswer, result: Preview, output: AnswerOutput) -> Iterator[RenderableType]:
     """Yield its question, result and words. They are indented, so that none can pass for a line of the lab's."""
     yield from section("Question", answer.question)
     yield from result_parts(result)
+    if output.figures:
+        yield from section("Figures", f"{counted(len(output.figures), 'picture')}, {_IN_DASHBOARD}")
     yield from section("Old words" if answer.stale else "Words", answer.words)
+    yield from section("Warnings", "\n".join(output.warnings), "yellow")
     yield from (Text(f"! {remark}", "yellow") for remark in answer.remarks)
     if answer.stale:
         command = shlex.join(["hexdag-lab", "steer", run, answer.node, NEW_WORDS])
@@ -37,10 +43,10 @@ def print_code(console: Console, code: str) -> None:
         console.print(Text(indent(safe(code).rstrip(), "  ")), soft_wrap=True)
 
 
-def section(heading: str, text: str) -> Iterator[RenderableType]:
+def section(heading: str, text: str, style: str = "") -> Iterator[RenderableType]:
     if text:
         yield Text(heading, "dim")
-        yield _indented(Text(safe(text).rstrip(), overflow="fold"))
+        yield _indented(Text(safe(text).rstrip(), style, overflow="fold"))
 
 
 def result_parts(result: Preview) -> Iterator[RenderableType]:
@@ -67,7 +73,7 @@ def _value(result: Preview) -> Iterator[RenderableType]:
         yield Text(safe_line(result.text), "dim")
         yield from _table(result)
     elif result.kind in ("image", "chart"):
-        yield Text("a picture, which the dashboard shows: hexdag-lab serve", "dim")
+        yield Text(f"a picture, {_IN_DASHBOARD}", "dim")
     else:
         yield Text(safe(result.text), overflow="fold")
 

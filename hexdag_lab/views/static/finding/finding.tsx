@@ -47,11 +47,7 @@ export function Finding(props: Props) {
       {!of.stale_words && <Words text={of.words} />}
       <Result parts={of.result} name={of.node} />
       <OldWords of={of} sendNote={sendNote} />
-      {of.remarks.map((remark) => (
-        <p key={remark} class="finding-remark warn">
-          <TriangleAlert size={14} aria-hidden="true" /> {remark}
-        </p>
-      ))}
+      <Remarks all={of.remarks} />
       <Provenance {...props} />
       <Earlier of={of} />
     </div>
@@ -82,6 +78,16 @@ export const Notes = ({ of, acts }: Props) => (
         </span>{" "}
         <bdi>{text}</bdi>
         {acts && of.takes_notes && <RemoveNote node={of.node} text={text} acts={acts} />}
+      </p>
+    ))}
+  </>
+);
+
+export const Remarks = ({ all }: { all: string[] }) => (
+  <>
+    {all.map((remark) => (
+      <p key={remark} class="finding-remark warn">
+        <TriangleAlert size={14} aria-hidden="true" /> {remark}
       </p>
     ))}
   </>

@@ -2,7 +2,7 @@
 
 import type { ComponentChildren } from "preact";
 import { useContext, useMemo, useRef, useState } from "preact/hooks";
-import { Reviews, Toggle } from "../finding/finding.tsx";
+import { Remarks, Reviews, Toggle } from "../finding/finding.tsx";
 import { Result } from "../finding/result.tsx";
 import type { AnswerFacts, CardData, ReviewData } from "../messages.d.ts";
 import type { Acts } from "../pages/actions.d.ts";
@@ -33,6 +33,7 @@ export function AnswerCard({ card, answer, deciding, open, children }: FormProps
   const hasSeenEnd = useSeen(end);
   const { finding } = card;
   const isOpen = !isDecided(card);
+  const alertTexts = card.alerts.flatMap(({ headline, details }) => [headline, ...details]);
   return (
     <article
       ref={frame}
@@ -62,6 +63,7 @@ export function AnswerCard({ card, answer, deciding, open, children }: FormProps
           sides={answer.since ? [`answer ${answer.number}`, answer.since] : undefined}
         />
       )}
+      {finding && <Remarks all={finding.remarks.filter((remark) => !alertTexts.includes(remark))} />}
       <div class="answer-columns">
         <div>
           <Code card={card} answer={answer} />

@@ -24,6 +24,8 @@ from .parsing import TextParam, parameters_of
 
 #: calls that configure a library, such as `np.random.seed(0)` and `plt.style.use("ggplot")`
 _SETTING = re.compile(r"seed|use|rc|set|set_\w+|filterwarnings|simplefilter")
+#: what each try starts with, by the name that it binds
+_USUAL_IMPORTS = {"np": "import numpy as np", "pd": "import pandas as pd", "plt": "import matplotlib.pyplot as plt"}
 
 
 def python_name(name: str) -> str:
@@ -46,12 +48,24 @@ def python_names(names: Collection[str]) -> dict[str, str]:
     return identifiers
 
 
-def function_in(code: str, node: str) -> str | None:
+def usual_imports(code: str, inputs: Collection[str]) -> str:
+    """Return the imports that a try starts with. They take time, so those that its text does not name are left out."""
+    names = set(re.findall(r"\w+", code)).difference(inputs)
+    return "".join(f"{line}\n" for name, line in _USUAL_IMPORTS.items() if name in names)
+
+
+def names_defined_in(code: str) -> set[str]:
+    """Return the variables, functions and modules that the top level of a try binds."""
+    return set[str]().union(*map(bound_by, _statements_of(code)))
+
+
+def function_in(code: str, node: str, inputs: Collection[str] = ()) -> str | None:
     """Return a node's function from a try, with the imports, helpers and constants that it uses; None if it has none.
 
     Models print and call their function in the try that defines it. Those lines are left out.
     """
-    statements = _statements_of(code)
+    code = usual_imports(code, inputs) + code
+    statements = sorted(_statements_of(code), key=lambda statement: not _is_future_import(statement))
     function = _definition(statements, node)
     if function is None:
         return None
@@ -102,9 +116,11 @@ def _uses(statement: ast.stmt, name: str) -> bool:
 
 def _is_blind_import(statement: ast.stmt) -> bool:
     """Whether no name tells if an import is needed."""
-    return isinstance(statement, ast.ImportFrom) and (
-        statement.module == "__future__" or statement.names[0].name == "*"
-    )
+    return _is_future_import(statement) or (isinstance(statement, ast.ImportFrom) and statement.names[0].name == "*")
+
+
+def _is_future_import(statement: ast.stmt) -> bool:
+    return isinstance(statement, ast.ImportFrom) and statement.module == "__future__"
 
 
 def _flows_of(statements: Sequence[ast.stmt]) -> list[NameFlow]:
@@ -115,8 +131,15 @@ def _flows_of(statements: Sequence[ast.stmt]) -> list[NameFlow]:
     for statement, flow in zip(statements, flows_of(statements), strict=True):
         # `np.sort(sales.units)` looks like `items.sort()`, but changes nothing in `np`.
         changes = (flow.changes - libraries) | _configured_by(statement, libraries) | bound_by(statement)
-        flows.append(NameFlow(flow.reads, flow.binds - _packages_in(statement), changes))
+        reads = flow.reads | (libraries & _called_in_texts(statement))
+        flows.append(NameFlow(reads, flow.binds - _packages_in(statement), changes))
     return flows
+
+
+def _called_in_texts(statement: ast.stmt) -> set[str]:
+    """Return the modules that formulas call. `ols("price ~ np.log(area)")` looks for `np` among the globals."""
+    constants = (part.value for part in ast.walk(statement) if isinstance(part, ast.Constant))
+    return {name for text in constants if isinstance(text, str) for name in re.findall(r"\b(\w+)\.\w+\(", text)}
 
 
 def _configured_by(statement: ast.stmt, libraries: Set[str]) -> Set[str]:
