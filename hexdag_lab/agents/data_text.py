@@ -16,7 +16,7 @@ from hexdag_lab.serialization.data_values import columns_of, is_table, leaves_of
 from hexdag_lab.serialization.picture import Picture
 
 from .shown_pictures import ShownPicture
-from .table_summaries import Table, array_summary, as_csv, column_line, table_of
+from .table_summaries import MAX_CELL, Table, array_summary, as_csv, column_line, plain_items, table_of
 
 MAX_TEXT = 6000  #: characters of one value, or of what a try has printed
 MAX_DESCRIPTION = 12_000  #: characters about one input
@@ -60,7 +60,15 @@ def cut(text: str, most: int = MAX_TEXT) -> str:
     if len(text) <= most:
         return text
     half = most // 2
-    return f"{text[:half]}\n… {len(text) - 2 * half:,} characters are cut …\n{text[-half:]}"
+    start = _whole_parts(text[:half])
+    end = _whole_parts(text[-half:][::-1])[::-1]
+    return f"{start}\n… {len(text) - len(start) - len(end):,} characters are cut …\n{end}"
+
+
+def _whole_parts(text: str) -> str:
+    """Drop the last line or word, which a cut may have split: a part of a number would read as another number."""
+    starts = (text.rpartition(separator)[0] for separator in "\n ,")
+    return next((start for start in starts if 2 * len(start) > len(text)), text)
 
 
 # -- inputs
@@ -93,7 +101,7 @@ def _table_description(table: Table) -> Iterator[str]:
     if not width:
         yield "It has no columns."
     elif table.height:
-        yield as_csv([table.header(MAX_COLUMNS), *table.rows(0, FIRST_ROWS, MAX_COLUMNS)], is_brief=True)
+        yield as_csv(table.rows(0, FIRST_ROWS, MAX_COLUMNS), table.header(MAX_COLUMNS), MAX_CELL)
 
 
 def _outline(table: Any) -> str:
@@ -150,20 +158,22 @@ def _table_text(table: Table) -> str:
         heading += f", cut to {MAX_COLUMNS} of its {len(table.names):,} columns"
     header = table.header(MAX_COLUMNS)
     if table.height <= MAX_ROWS:
-        return f"{heading}\n{as_csv([header, *table.rows(0, MAX_ROWS, MAX_COLUMNS)])}"
-    first_rows = as_csv([header, *table.rows(0, MAX_ROWS - LAST_ROWS, MAX_COLUMNS)])
+        return f"{heading}\n{as_csv(table.rows(0, MAX_ROWS, MAX_COLUMNS), header)}"
+    first_rows = as_csv(table.rows(0, MAX_ROWS - LAST_ROWS, MAX_COLUMNS), header)
     last_rows = as_csv(table.rows(table.height - LAST_ROWS, table.height, MAX_COLUMNS))
     return f"{heading}\n{first_rows}\n… {counted(table.height - MAX_ROWS, 'row')} cut …\n{last_rows}"
 
 
 def _array_text(array: Any, depth: int) -> str:
-    if hasattr(array, "tolist") and array.size <= MAX_ROWS * MAX_COLUMNS:
-        return _result_text(array.tolist(), depth)
+    if hasattr(array, "tolist") and hasattr(array, "size") and array.size <= MAX_ROWS * MAX_COLUMNS:
+        return _result_text(plain_items(array), depth)
     return _description(array, depth)
 
 
 def _bracketed(items: _Container, parts: list[str]) -> str:
     opening, closing = "[]" if isinstance(items, list) else "()" if isinstance(items, tuple) else "{}"
+    if not parts and isinstance(items, set | frozenset):
+        return "set()"
     if any("\n" in part for part in parts):
         return "\n".join([opening, *parts, closing])
     return opening + ", ".join(parts) + closing
