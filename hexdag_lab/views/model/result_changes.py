@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple, TypeVar
@@ -9,9 +10,12 @@ from typing import NamedTuple, TypeVar
 from hexdag_lab.core.base.wording import counted
 
 from .finding_data import ResultPart, ResultTable
-from .table_cells import is_same_number
+from .table_cells import is_label_name, is_same_number
 
 Key = TypeVar("Key")
+Places = tuple[int, int]  #: of a column, in the later table and in the earlier one
+
+_PERIOD = re.compile(r"(^|[ _])(quarter|month|week|weekday|day|hour)$", re.IGNORECASE)
 
 
 class ResultChanges(NamedTuple):
@@ -20,7 +24,7 @@ class ResultChanges(NamedTuple):
 
 
 def compare_results(later: Sequence[ResultPart], earlier: Sequence[ResultPart]) -> ResultChanges:
-    """Pair the parts by kind and name, and the cells of tables by their index and their column."""
+    """Pair the parts by kind and name, and the cells of tables by the labels of their row and their column."""
     unpaired = dict(zip(_numbered((part["kind"], part["name"]) for part in earlier), earlier, strict=True))
     parts: list[ResultPart] = []
     counts: Counter[str] = Counter()
@@ -72,18 +76,19 @@ _SHAPE_CHANGES = {"new rows", "gone rows", "new columns", "gone columns"}
 
 
 def _marked_table(table: ResultTable, earlier: ResultTable) -> tuple[ResultTable, Counter[str]]:
-    width = _key_width(table, earlier)
-    earlier_rows = dict(zip(_row_keys(earlier, width), earlier["rows"], strict=True))
-    places = {key: place for place, key in enumerate(_numbered(earlier["heads"]))}
-    columns = [(place, places.pop(key, None)) for place, key in enumerate(_numbered(table["heads"]))]
+    places = {key: place for place, key in _heads(earlier)}
+    columns = [(place, places.pop(key, None)) for place, key in _heads(table)]
     shared = [(place, old_place) for place, old_place in columns if old_place is not None]
+    labels = _label_columns(table, earlier, shared)
+    keys = _row_keys(table, [place for place, _ in labels])
+    earlier_rows = dict(zip(_row_keys(earlier, [place for _, place in labels]), earlier["rows"], strict=True))
     was, new_rows, values = [], [], 0
-    for number, (key, row) in enumerate(zip(_row_keys(table, width), table["rows"], strict=True)):
+    for number, (key, row) in enumerate(zip(keys, table["rows"], strict=True)):
         old_row = earlier_rows.pop(key, None)
         if old_row is None:
             new_rows.append(number)
             continue
-        cells = [(place, old_row[old_place]) for place, old_place in shared if place >= width]
+        cells = [(place, old_row[old_place]) for place, old_place in shared if (place, old_place) not in labels]
         values += len(cells)
         was += [(number, place, text) for place, text in cells if not _is_same(table, place, text, row[place])]
     counts = Counter({"values": values, "changed values": len(was), "new rows": len(new_rows)})
@@ -96,17 +101,50 @@ def _is_same(table: ResultTable, place: int, one: str, other: str) -> bool:
     return one == other or (table["numeric"][place] and is_same_number(one, other))
 
 
-def _key_width(table: ResultTable, earlier: ResultTable) -> int:
-    """Return how many columns name a row: the index, or else a first column of distinct texts. 0 pairs by place."""
-    if table["labels"] or earlier["labels"]:
-        return table["labels"] if table["labels"] == earlier["labels"] else 0
-    if len(table["heads"]) < 2 or table["heads"][:1] != earlier["heads"][:1] or table["numeric"][0]:
-        return 0
-    return int(all(len({row[0] for row in each["rows"]}) == len(each["rows"]) for each in (table, earlier)))
+def _heads(table: ResultTable) -> Iterable[tuple[int, tuple[str, int]]]:
+    """Return the place and the key of each column. The numbers of the rows are no column."""
+    start = int(_has_row_numbers(table))
+    return enumerate(_numbered(table["heads"][start:]), start)
 
 
-def _row_keys(table: ResultTable, width: int) -> list[tuple[tuple[str, ...], int]]:
-    return _numbered(tuple(row[:width]) for row in table["rows"])
+def _has_row_numbers(table: ResultTable) -> bool:
+    """Whether the index may be the rows' earlier places, which sorting and filtering leave behind."""
+    is_unnamed = table["labels"] == 1 and not table["heads"][0] and any(table["heads"])
+    return is_unnamed and all(row[0].isdecimal() for row in table["rows"])
+
+
+def _label_columns(table: ResultTable, earlier: ResultTable, shared: list[Places]) -> list[Places]:
+    """Return the columns that name a row: the index, or else the first labels that tell all rows apart.
+
+    Without any, rows are paired by their place."""
+    is_resized = len(table["rows"]) != len(earlier["rows"])
+    has_index = table["labels"] and not _has_row_numbers(table)
+    if has_index and table["labels"] == earlier["labels"]:
+        return [(place, place) for place in range(table["labels"])]
+    candidates = [(place, old) for place, old in shared if _has_labels(table, place) and _has_labels(earlier, old)]
+    most = len(shared) if is_resized else len(shared) - 1  # if all cells were labels, no value could change
+    for count in range(1, min(most, len(candidates)) + 1):
+        places, old_places = zip(*candidates[:count], strict=True)
+        if _are_distinct(table, places) and _are_distinct(earlier, old_places):
+            return candidates[:count]
+    if candidates and is_resized:
+        return candidates
+    return [(0, 0)] if _has_row_numbers(table) and _has_row_numbers(earlier) else []
+
+
+def _has_labels(table: ResultTable, place: int) -> bool:
+    """Whether a column has texts, dates, or numbers that nobody adds up, such as years."""
+    if not table["numeric"][place] or is_label_name(table["heads"][place]):
+        return True
+    return _PERIOD.search(table["heads"][place]) is not None and all(row[place].isdecimal() for row in table["rows"])
+
+
+def _are_distinct(table: ResultTable, places: Sequence[int]) -> bool:
+    return all(count == 1 for _, count in _row_keys(table, places))
+
+
+def _row_keys(table: ResultTable, places: Sequence[int]) -> list[tuple[tuple[str, ...], int]]:
+    return _numbered(tuple(row[place] for place in places) for row in table["rows"])
 
 
 def _table_clauses(counts: Counter[str]) -> list[str]:
