@@ -6,24 +6,27 @@ No library is imported for that: a table is known by the names of its classes.
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Iterable, Iterator
 from datetime import date, time, timedelta
 from functools import lru_cache
+from itertools import chain
 from numbers import Number
 from pathlib import PurePath
-from typing import Any
+from typing import Any, NamedTuple
 from uuid import UUID
 
-from hexdag_lab.core.base.data_secrets import is_secret_field
-from hexdag_lab.core.base.secrets import HIDDEN, has_key_or_login, may_have_secret
+from hexdag_lab.core.base.data_secrets import is_password_name, is_secret_column, masked_field, may_hold_secret
+from hexdag_lab.core.base.secrets import masked_text, may_have_secret, snake_case
+from hexdag_lab.support.environment_secrets import environment_secrets
 
-from .preview import preview_of
 from .preview_tables import TABLES, cell_of
 
 _BUILT_IN = frozenset({str, int, float, bool, bytes, type(None)})
 _SCALARS = (str, bytes, Number, date, time, timedelta, PurePath, UUID, range)
 CHUNK = 10_000  #: cells that are searched at once
-_TEXT_TYPE = re.compile(r"str|object|categor|enum|dictionary|^<U", re.IGNORECASE)
+MIN_PIN = 1000  #: a smaller number under a name such as `wrong_passwords` is a count
+_TEXT_TYPE = re.compile(r"str|object|categor|enum|dictionary|binary|^<U|^\|S", re.IGNORECASE)
 
 
 @lru_cache(maxsize=256)
@@ -81,41 +84,116 @@ def columns_of(table: Any) -> list[tuple[str, str]]:
     return [(str(cell_of(name)), str(dtype)) for name, dtype in pairs]
 
 
+class SecretPlace(NamedTuple):
+    """Where a table has a secret."""
+
+    column: str
+    position: int | None = None  #: of the first such cell; None if the column's name makes its cells secrets
+
+    def __str__(self) -> str:
+        column = f"the column {masked_text(self.column)!r}" if self.column else "the cells"
+        return column if self.position is None else f"{column}, at position {self.position}"
+
+
+def is_records(value: Any) -> bool:
+    """Whether a value is a table in the form of a list of dicts."""
+    return isinstance(value, list | tuple) and bool(value) and all(isinstance(row, dict) for row in value)
+
+
+def secret_place(table: Any) -> SecretPlace | None:
+    """Find a secret in a table or in records: by the name of a column, or by the look of any cell."""
+    for name, column in _columns_with_texts(table):
+        if _is_named_secret(name, column):
+            return SecretPlace(name)
+        if (position := _first_secret(column)) is not None:
+            return SecretPlace(name, position)
+    return None
+
+
 def has_secret_cells(table: Any) -> bool:
-    """Whether a cell is a secret, by its look or by the name of its column."""
-    preview = preview_of(table)
-    rows = preview.data["rows"] if preview.kind == "table" else ()
-    if any(HIDDEN in str(cell) for row in rows for cell in row):
-        return True
-    # A preview has only a corner, and a task gets all cells.
-    return any(_has_secret(name, texts) for name, texts in _text_chunks(table))
+    return secret_place(table) is not None
 
 
-def _has_secret(column: str, texts: set[str]) -> bool:
-    if not may_have_secret("\n".join([column, *texts])):  # far quicker than a look at each
+def _columns_with_texts(table: Any) -> Iterator[tuple[str, Any]]:
+    """Yield the columns in which a secret can be. A password may also be a number."""
+    if is_records(table):
+        for name in dict.fromkeys(chain.from_iterable(table)):
+            yield str(name), [row.get(name) for row in table]
+        return
+    for name, column in [*_columns_and_index(table), *_loaded_variables(table)]:
+        dtype = column.dtype if hasattr(column, "dtype") else column.type
+        if _TEXT_TYPE.search(str(dtype)) or is_password_name(str(name)):
+            yield str(name), column
+
+
+def _loaded_variables(table: Any) -> list[tuple[Any, Any]]:
+    """Return the variables of xarray that are in memory. Reading another would open a file."""
+    kind: type = type(table)
+    if all(library != "xarray" for library, _ in _bases(kind)):
+        return []
+    variables = table.variables if hasattr(table, "data_vars") else {table.name or "": table.variable}
+    return [(name, variable.values.ravel()) for name, variable in variables.items() if variable._in_memory]
+
+
+def _is_named_secret(name: str, column: Any) -> bool:
+    is_password = is_password_name(name)
+    if not is_password and not may_have_secret(snake_case(name)):
         return False
-    return any(is_secret_field(column, text) or (may_have_secret(text) and has_key_or_login(text)) for text in texts)
+    counts = Counter[str]()
+    for cells in _chunks(column):
+        counts.update(map(_password_text if is_password else _text_of, cells))
+    return is_secret_column(name, counts)
 
 
-def _text_chunks(table: Any) -> Iterator[tuple[str, set[str]]]:
-    """Yield the texts in a table, a part of a column at a time, with the name of that column."""
-    for name, column in _named_columns(table):
-        if not _TEXT_TYPE.search(str(column.dtype if hasattr(column, "dtype") else column.type)):
+def _password_text(cell: Any) -> str:
+    is_pin = isinstance(cell, int | float) and cell >= MIN_PIN
+    return str(cell) if is_pin else _text_of(cell)
+
+
+def _first_secret(column: Any) -> int | None:
+    """Return the position of the first cell that has a secret by its look."""
+    known = environment_secrets()
+    for number, cells in enumerate(_chunks(column)):
+        texts = cells if set(map(type, cells)) == {str} else list(map(_text_of, cells))
+        distinct = dict.fromkeys(texts)
+        if not may_hold_secret("\n".join(distinct), known):  # far quicker than a look at each
             continue
-        rows = getattr(column, "iloc", column)
-        for start in range(0, len(column), CHUNK):
-            yield str(name), {cell for cell in _as_list(rows[start : start + CHUNK]) if isinstance(cell, str)}
+        for text in distinct:
+            if may_hold_secret(text, known) and masked_field("", text, known) != text:
+                return number * CHUNK + texts.index(text)
+    return None
+
+
+def _text_of(cell: Any) -> str:
+    """Return the text in a cell; empty for a number, a date, or a list of numbers such as an embedding."""
+    if isinstance(cell, str):
+        return cell
+    if isinstance(cell, bytes):
+        return cell.decode("latin-1")
+    items = cell.tolist() if getattr(cell, "ndim", 0) else cell
+    if isinstance(items, list | tuple):
+        return str(items) if items and not isinstance(items[0], Number) else ""
+    return str(items) if isinstance(items, dict | set) else ""
 
 
 def cell_chunks(table: Any) -> Iterator[tuple[str, list[Any]]]:
     """Yield all cells of a table and of its index, a part of a column at a time, with the name of that column."""
+    for name, column in _columns_and_index(table):
+        for cells in _chunks(column):
+            yield str(name), cells
+
+
+def _chunks(column: Any) -> Iterator[list[Any]]:
+    rows = getattr(column, "iloc", column)
+    for start in range(0, len(column), CHUNK):
+        yield _as_list(rows[start : start + CHUNK])
+
+
+def _columns_and_index(table: Any) -> list[tuple[Any, Any]]:
     columns = list(_named_columns(table))
     if hasattr(table, "iloc"):
         columns += [(name or "", table.index.get_level_values(level)) for level, name in enumerate(table.index.names)]
-    for name, column in columns:
-        rows = getattr(column, "iloc", column)
-        for start in range(0, len(column), CHUNK):
-            yield str(name), _as_list(rows[start : start + CHUNK])
+    return columns
 
 
 def _named_columns(table: Any) -> Iterable[tuple[Any, Any]]:
@@ -137,5 +215,7 @@ def _named_columns(table: Any) -> Iterable[tuple[Any, Any]]:
 
 
 def _as_list(cells: Any) -> list[Any]:
+    if isinstance(cells, list):
+        return cells
     method = next(name for name in ("to_pylist", "to_list", "tolist") if hasattr(cells, name))
     return list(getattr(cells, method)())

@@ -6,7 +6,7 @@ In code, `token = "…"` is nearly always a secret. In data it may be a currency
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from functools import lru_cache
 from itertools import islice
 from typing import Any
@@ -46,6 +46,20 @@ _KEY_OF_DATA = re.compile(
     r"|product|source|text|thread)_key$"
 )
 _PLAIN_WORD = re.compile(r"\W*(?:[^\W\d_][^\W\dA-Z_]{0,15}|[A-Za-z]{1,4}|\d{1,4}(?:[-./]\d{1,4}){0,2})(?:'s)?\W*")
+
+# -- columns of a table
+MAX_WORDS = 10  #: different ones that are "a few", also where grouping has left each only once
+MAX_REPEATED_WORDS = 100  #: different ones, if they are repeated
+_YES_OR_NO = re.compile(r"[yntf01-]|yes|no|true|false|unknown|ja|nein|oui|non|s[ií]|", re.IGNORECASE)
+_PASSWORD = re.compile(r"(?:passw(?:or)?[dt]s?|pass_?(?:code|phrase)s?|(?:^|_)pwd?)(?:_?\d)?$")
+#: Names that also have an everyday meaning, as a nurse's credentials do.
+_EVERYDAY_NAME = re.compile(
+    rf"(?!(?:{_OF_LOGIN.pattern}|db|login)\w*_)(?:\w+_)?(?:credentials?|auth(?:orization)?|token)(?:_?\d)?"
+    rf"|{_ASKS.pattern}\w+|trade_secret|(?:password|secret)_(?:level|policy|required|reset|state|status|strength)"
+)
+_WORD = r"(?:[^\W\d_][^\W\dA-Z_]{0,19}|[A-Z]{1,15}|[A-Za-z]{1,4})"
+_WORDS = re.compile(rf"(?!(?i:bearer|basic) )(?!.*[a-z]{{3}}/[a-z])(?:{_WORD}(?:[ .,/&'()_-]+|$)){{1,8}}")
+
 _PROGRAM_FIELDS = ("command", "cmd", "program", "executable")
 _ENDS_A_WORD = re.compile(r"""[\s"'`\\;&|]""")
 
@@ -77,6 +91,30 @@ def looks_secret(name: str, value: str) -> bool:
     if _HOLDS_SECRET.search(words) and not _ASKS.match(words):
         return True
     return not all(map(_PLAIN_WORD.fullmatch, value.split()))
+
+
+def is_password_name(name: str) -> bool:
+    """Return whether a column of this name has passwords, whatever they look like."""
+    words = snake_case(name).strip("_")
+    return bool(_PASSWORD.search(words)) and not _ASKS.match(words)
+
+
+def is_secret_column(name: str, counts: Mapping[str, int]) -> bool:
+    """Return whether a column's name makes its texts secrets. `counts` says how often it has each text."""
+    field = "password" if is_password_name(name) else snake_case(name).strip("_")
+    texts = (text for text in counts if not _YES_OR_NO.fullmatch(text.strip()))
+    secrets = list(islice((text for text in texts if is_secret_field(field, text)), MAX_REPEATED_WORDS + 1))
+    if not secrets or _KEY_OF_DATA.search(field):
+        return False
+    is_repeated = sum(counts[text] for text in secrets) >= 2 * len(secrets)
+    are_few = len(secrets) <= (MAX_REPEATED_WORDS if is_repeated else MAX_WORDS)
+    return not (are_few and _EVERYDAY_NAME.fullmatch(field) and all(map(_WORDS.fullmatch, secrets)))
+
+
+def may_hold_secret(text: str, known: Sequence[str]) -> bool:
+    """Return False, and quickly, for most texts that `masked_field` leaves as they are. That includes plain links."""
+    has_login = "://" in text and "@" in text
+    return has_login or may_have_secret(text.replace("://", " ")) or any(secret in text for secret in known)
 
 
 def masked_field(name: str, text: str, known: Sequence[str], is_secret: IsSecret = is_secret_field) -> str:

@@ -45,8 +45,11 @@ _PLACEHOLDER = re.compile(
     r"|\$[A-Z_][A-Z_\d]*|\$[a-z_]*(?:key|token|password)|\$[{(].*[})]"
 )
 _RANDOM = re.compile(r"(?=.*[A-Za-z\d]{12})(?=.*\d[A-Za-z])[\w+/=%-]{12,}|[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}")
+#: What follows "sk-" in a code such as sk-2024-winter-boots: only words and short numbers, none of which says "key".
+_CODE_PART = r"(?!(?i:api|key|secret|proj|test)(?![A-Za-z]))(?:[A-Z]?[a-z]{1,14}|[A-Z]{1,8}|\d{1,8}[a-z]{0,2})"
+_PRODUCT_CODE = rf"(?:{_CODE_PART}[-_]){{2,12}}{_CODE_PART}(?![\w-])"
 _KNOWN_KEY = re.compile(
-    r"\b(?:(?:sk-(?!learn)|gh[pousr]_|github_pat_|xox[abeprs]-|AIza|glpat-|[rs]k_(?:live|test)_"
+    rf"\b(?:(?:sk-(?!learn|{_PRODUCT_CODE})|gh[pousr]_|github_pat_|xox[abeprs]-|AIza|glpat-|[rs]k_(?:live|test)_"
     r"|KGAT_|pypi-AgE|ya29\.)[\w-]{20,}"
     r"|(?:hf_|gsk_|xai-|r8_|pplx-|nvapi-|npm_|tvly-|lsv2_|pcsk_|wandb_v1_)(?=[\w-]*[A-Za-z\d]{16})[\w-]{20,}"
     r"|A[KS]IA[A-Z\d]{16}\b|dapi[\da-f]{32}|SG\.[\w-]{20,}\.[\w-]{20,}|eyJ[\w-]{8,}\.eyJ[\w-]{8,}\.[\w-]*)"

@@ -18,7 +18,7 @@ from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.runtime.artifacts.shipping import Shipping
 from hexdag_lab.serialization.data_values import leaves_of
 from hexdag_lab.serialization.picture import Picture
-from hexdag_lab.worker.code_inputs import holds_secret
+from hexdag_lab.worker.code_inputs import secret_in
 
 from .live_inputs import value_digest
 
@@ -45,9 +45,8 @@ def take_value(variable: str, value: Any) -> TakenValue:
             verb = "is" if leaf is value else "holds"
             raise Refused(f"{variable} {verb} {unfit[0]}, which is no data", rule="question-input", fix=unfit[1])
     digest = _digest(value)
-    if (variable, digest) not in _without_secret and holds_secret(variable, value):
-        fix = "leave it out, or name a copy without the secret, such as a table without that column"
-        raise Refused(f"{variable} holds a key or a password, which no model may see", rule="secret", fix=fix)
+    if (variable, digest) not in _without_secret and (secret := secret_in(variable, value)) is not None:
+        raise Refused(secret.problem(variable), rule="secret", fix=secret.fix)
     _without_secret.add((variable, digest))
     return TakenValue(variable, value, digest)
 
