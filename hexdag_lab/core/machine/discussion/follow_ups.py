@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from hexdag_lab.core.dag.dag import Entry
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.tasks import ESCAPED_INPUTS, problem_with, task, task_name, title_for
 from hexdag_lab.core.machine.answers import run_inputs_for, upstreams_for
@@ -23,14 +24,21 @@ def is_follow_up(state: RunState, agent: str, text: object, by: str) -> bool:
 
 
 def follow_up_task(state: RunState, agent: str, text: str) -> NodeSpec:
-    """Return the task for a follow-up. It comes after the agent's latest answer, and gets that answer's inputs."""
+    """Return the task for a follow-up. It names the agent's latest answer, and also gets that answer's data."""
     name = task_name(title_for(None, text), taken={*state.dag, *state.gone, *state.inputs})
     earlier = _latest_answer(state, agent) or _first_unfinished(state, agent)
     if earlier is None:
         return task(agent, text, name=name)  # it gets all inputs of the run
     inputs = {ESCAPED_INPUTS.get(param, param): key for param, key in run_inputs_for(state, earlier).items()}
-    upstreams = upstreams_for(state.dag.entries[earlier]).values()
-    return task(agent, text, name=name, inputs=inputs).after(earlier, *upstreams)
+    data_nodes = _data_nodes(state.dag.entries[earlier])
+    return task(agent, text, name=name, inputs=inputs, input_order=(earlier,)).after(earlier, *data_nodes)
+
+
+def _data_nodes(entry: Entry) -> list[str]:
+    """Return the nodes that a node computes with. If it is a follow-up itself, the answer that it follows is none."""
+    upstreams = upstreams_for(entry)
+    followed = set(entry.spec.input_order) - entry.spec.inputs.keys()
+    return [up for param, up in upstreams.items() if param not in followed]
 
 
 def _latest_answer(state: RunState, agent: str) -> str | None:
