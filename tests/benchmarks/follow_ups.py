@@ -22,7 +22,7 @@ def prompt_sizes(follow_ups: int) -> list[int]:
     """Return the characters of the first request for a question, and then for each of its follow-ups."""
     numbers = range(1, follow_ups + 1)
     names = ["answer", *(f"and_in_week_{number}" for number in numbers)]
-    replies = [reply for name in names for reply in (ToolCall("python", {"code": CODE.format(name=name)}), WORDS)]
+    replies = [reply for name in names for reply in (ToolCall("run_python", {"code": CODE.format(name=name)}), WORDS)]
     with ScriptedEndpoint(in_turn(*replies)) as endpoint, hx.Lab(pool="inline", store="memory://") as lab:
         lab.add_agent(hx.LLMAgent("analyst", model="scripted", url=endpoint.url, python=True))
         run = lab.start(goal="Which region sold most?", inputs={"sales": make_sales(1000)})

@@ -4,7 +4,7 @@ import pytest
 
 import hexdag_lab as hx
 
-from .answered import WORDS, answered
+from .answered import WORDS, answered, question
 from .kit import COMPUTES, TOTAL, add_analyst, add_reviewer, python, sales_of
 
 pytestmark = [*COMPUTES, pytest.mark.slow]
@@ -21,8 +21,8 @@ def test_the_agent_and_the_voters_get_the_earlier_question_without_its_key(lab, 
         assert all(part in request.prompt for part in ("How many units, for <hidden>?", WORDS, TOTAL.strip()))
 
 
-def tasks(question):
-    first = hx.task("analyst", question, "Units", name="answer").after("sales")
+def tasks(text):
+    first = hx.task("analyst", text, "Units", name="answer").after("sales")
     return hx.Dag.of(first, hx.task("analyst", "And twice that?", name="twice").after("answer"))
 
 
@@ -46,6 +46,15 @@ def test_a_follow_up_names_only_the_latest_answer_and_keeps_its_data_although_th
     assert set(fork.dag.dependencies("spread")) == {"mean", "clean"}
     prompt = analyst.asked[-2].prompt
     assert [words for words in ("Cleaned.", "Summed.", "Averaged.") if words in prompt] == ["Averaged."]
+
+
+def test_a_follow_up_on_words_without_code_gets_their_question(lab, serve):
+    analyst = add_analyst(lab, serve, "Many.", "Many.", python("def exactly(sales):\n    return len(sales)"), "Three.")
+    run = lab.start(hx.Dag.of(question()), {"sales": sales_of(1, 2, 3)})
+    run.wait(120)
+    run.tell("analyst", "Exactly").wait(120)
+    assert run.wait(120)["exactly"] == 3
+    assert "How many units were sold?" in analyst.asked[-1].prompt
 
 
 def test_a_run_with_follow_ups_can_be_kept_as_code(lab, serve):
