@@ -97,10 +97,13 @@ def _answers_above(answer: ProposedAnswer) -> list[str]:
     parts = []
     for above in answer.above:
         tokens = ABOVE_TOKENS // len(answer.above)
-        code, words = (framed_lines(text, above.node, tokens) for text in (above.source, above.words))
+        question, code, words = (
+            framed_lines(text, above.node, tokens) for text in (above.question, above.source, above.words)
+        )
         caveat = ", which were written for an earlier result" if above.is_stale else ""
-        parts.append(f"The input {above.node} comes from this earlier answer, which is not under review:\n{code}")
-        parts.append(f"The words of that answer{caveat}:\n{words}")
+        parts.append(f"The input {above.node} is an earlier answer, which is not under review, to:\n{question}")
+        if above.source:
+            parts += [f"The code of that answer:\n{code}", f"The words of that answer{caveat}:\n{words}"]
     return parts
 
 

@@ -120,7 +120,7 @@ class NodeSpec:
     source: NodeSource | None = field(default=None, repr=False, kw_only=True)  # the text of the code in `blob`
     preview_set_by: Literal["node", "lab"] = field(default="node", repr=False, kw_only=True)  # see `hides_result`
     answer: CodeAnswer | None = field(default=None, repr=False, kw_only=True)  # of its agent, if that computes
-    input_order: tuple[str, ...] = field(default=(), repr=False, kw_only=True)  # as in the brackets of `%%ask`
+    input_order: tuple[str, ...] = field(default=(), repr=False, kw_only=True)  # those named by `%%ask` or `tell`
     _data: FrozenDict[Any] | None = field(default=None, repr=False)  # `params` as data
     _digest: bytes | None = field(default=None, repr=False)
     _placed: NodeSpec | None = field(default=None, repr=False)  # the same without `deps`

@@ -9,6 +9,7 @@ from itertools import chain
 from hexdag_lab.core.base.canon import canonical
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.answer import MAX_ANSWERS, NO_FENCE, CodeAnswer, InputMark
+from hexdag_lab.core.dag.code.display.exported_answers import unmasked_question_of
 from hexdag_lab.core.dag.dag import Dag, Entry
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.tasks import TITLE, is_task
@@ -228,11 +229,13 @@ def _sandbox_for(state: RunState, name: str) -> Sandbox | None:
 
 
 def answers_above(state: RunState, name: str) -> tuple[AnswerAbove, ...]:
-    """Return the answers of the nodes whose results a node gets."""
+    """Return the answers whose results a node gets. If it names only some of its inputs, the rest is mere data."""
+    entry = state.dag.entries[name]
+    named = set(entry.spec.input_order)
     found = []
-    for wire in state.dag.entries[name].wires:
-        answer = state.dag.nodes[wire.up].answer
-        if wire.param is not None and answer is not None and answer.source:  # words alone are the result
-            is_stale = bool(why_words_are_stale(state, wire.up))
-            found.append(AnswerAbove(wire.up, answer.source, answer.words, is_stale))
+    for param, up in upstreams_for(entry).items():
+        spec = state.dag.nodes[up]
+        if spec.answer is not None and (not named or named & {param, up}):
+            is_stale = bool(why_words_are_stale(state, up))
+            found.append(AnswerAbove(up, spec.answer.source, spec.answer.words, is_stale, unmasked_question_of(spec)))
     return tuple(found)

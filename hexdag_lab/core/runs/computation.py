@@ -67,6 +67,7 @@ class AnswerAbove(NamedTuple):
     """The answer of a node directly above an agent's node."""
 
     node: str
-    source: str
+    source: str  #: empty if its words are its result
     words: str
     is_stale: bool  #: the words were written for other inputs, other code or another result
+    question: str = ""  #: as it was asked, so it may have a key

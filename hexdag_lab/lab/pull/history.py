@@ -95,7 +95,7 @@ class NodeHistory(NamedTuple):
 
     @property
     def is_question(self) -> bool:
-        """Whether the file has last defined it by `%%ask`, which alone gives a task an order of its inputs."""
+        """Whether the file has last defined it by `%%ask`, which alone gives a task of a file an order of inputs."""
         return bool(self.given and self.given[-1].spec.input_order)
 
     @property

@@ -38,11 +38,10 @@ from hexdag_lab.llm.working.call_allowance import CallsLeft
 from hexdag_lab.llm.working.note_reader import NoteReader
 from hexdag_lab.llm.working.runs import Works
 from hexdag_lab.llm.working.tool_loop import ANSWER_AGAIN
-from hexdag_lab.serialization.data_values import is_table
-from hexdag_lab.worker.code_inputs import variable_names
+from hexdag_lab.worker.code_inputs import Secret, inputs_for_code
 from hexdag_lab.worker.context import context
 from hexdag_lab.worker.reporter.agent_link import AgentLink
-from hexdag_lab.worker.sandbox.answers import inputs_for_code, return_type
+from hexdag_lab.worker.sandbox.answers import return_type
 from hexdag_lab.worker.services import current_services
 from hexdag_lab.worker.surroundings.notices import warn_user
 
@@ -68,9 +67,9 @@ class Analysis:
         self._agent, self._ctx, self._computation = agent, ctx, ctx.task.computation
         self._is_task = ctx.asked is do_task
         self._question = given[TEXT] if self._is_task else inspect.cleandoc(ctx.asked.__doc__ or ctx.node)
-        self._inputs = inputs_for_code(ctx, given)
+        self._inputs, withheld = inputs_for_code(ctx, given)
         self._tries = Tries(ctx, current_services.get(), self._inputs)
-        self._tell_of_missing_inputs(given)
+        self._tell_of_missing_inputs(withheld)
         self._inputs_text = describe_inputs(self._inputs)
         self._pictures = shown_pictures_in(self._inputs)
         self._reader = NoteReader(ctx)
@@ -79,16 +78,14 @@ class Analysis:
         self._explained_failure = 0  # how many definitions there were when the model was last told which one stands
         self._answers = 0
 
-    def _tell_of_missing_inputs(self, given: dict[str, Any]) -> None:
+    def _tell_of_missing_inputs(self, withheld: dict[str, Secret]) -> None:
         ctx = self._ctx
-        for name, variable in variable_names(given, is_task=self._is_task).items():
-            if variable in self._inputs:
-                continue
-            text = f"{self._agent.agent} does not get {name} for {ctx.node}, because it holds a secret"
-            text += "; if it needs the rest, pass that without the secret"
+        for name, secret in withheld.items():
+            text = f"{self._agent.agent} does not get {name} for {ctx.node}, because {secret.problem('it')}"
+            text += f"; {secret.fix}"
             ctx.log(text)
             # A task that gets all inputs also meets the keys that are meant for other nodes.
-            if is_table(given[name]) or not names_no_input(ctx.dag.entries[ctx.node]):
+            if secret.place is not None or not names_no_input(ctx.dag.entries[ctx.node]):
                 warn_user(text)
 
     async def run(self) -> Any:
@@ -138,7 +135,7 @@ class Analysis:
             parts.append(briefing_text(briefing._replace(question=follow_up)).strip())
         if self._inputs:
             parts.append(framed_whole(self._inputs_text, "inputs"))
-        parts += prompts.answers_above_text(task.answers_above)
+        parts += map(prompts.answer_above_text, task.answers_above)
         if (answer := self._computation.answer) is not None:
             present = self._present or NO_CODE
             has_lost_note = not set(answer.note_texts) <= set(map(masked_words, task.notes.texts))

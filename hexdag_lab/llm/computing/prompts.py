@@ -6,10 +6,10 @@ break is told when one does. `tests/benchmarks/analyst_tokens.py` counts the tok
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from importlib.util import find_spec
 
 from hexdag_lab.agents.prompt_context import framed_whole
+from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.dag.answer import CodeAnswer
 from hexdag_lab.core.runs.computation import AnswerAbove, SentBack
 from hexdag_lab.llm.working.briefing_text import words_text
@@ -69,9 +69,13 @@ def libraries_text() -> str:
     return f"Installed: {' '.join(filter(find_spec, LIBRARIES))}"
 
 
-def answers_above_text(answers: Iterable[AnswerAbove]) -> list[str]:
-    """Return the parts of a prompt that say how the inputs were made."""
-    return [f"{words_text(answer)}\nIts code:\n{framed_whole(answer.source, answer.node)}" for answer in answers]
+def answer_above_text(answer: AnswerAbove) -> str:
+    """Return the part of a prompt that says how an input was made."""
+    question = framed_whole(masked_words(answer.question), answer.node)
+    if not answer.source:
+        return f"{answer.node} is a reply in words, without code, to this question:\n{question}"
+    code = framed_whole(answer.source, answer.node)
+    return f"{words_text(answer)}\nIts question:\n{question}\nIts code:\n{code}"
 
 
 def sent_back_text(answer: SentBack) -> str:

@@ -32,7 +32,7 @@ def briefing_text(briefing: Briefing | None) -> str:
 
 def words_above_text(answers: Iterable[AnswerAbove]) -> str:
     """Return the paragraphs that follow the inputs; empty unless an agent has computed one of those."""
-    return "".join(f"\n\n{words_text(answer)}" for answer in answers)
+    return "".join(f"\n\n{words_text(answer)}" for answer in answers if answer.source)
 
 
 def words_text(answer: AnswerAbove) -> str:

@@ -28,9 +28,12 @@ from .answer_outputs import ReadResultOf, proposed_output
 def _answers_for_voters(state: RunState, node: str) -> tuple[AnswerAbove, ...]:
     """Return the answers above a node, without keys. One whose result a person has set has not made the input."""
     answers = (answer for answer in answers_above(state, node) if not state.nodes[answer.node].set_by)
-    return tuple(
-        answer._replace(source=masked_code(answer.source), words=masked_words(answer.words)) for answer in answers
-    )
+    return tuple(map(_without_keys, answers))
+
+
+def _without_keys(answer: AnswerAbove) -> AnswerAbove:
+    question, words = masked_words(answer.question), masked_words(answer.words)
+    return answer._replace(question=question, source=masked_code(answer.source), words=words)
 
 
 class ProposedAnswer:
@@ -42,7 +45,7 @@ class ProposedAnswer:
         notes: The node's notes, which the answer has to follow.
         older_notes: How many of the first notes came before the question was rewritten. The question wins over those.
         inputs: The description of the inputs that the agent has got; empty if they are hidden.
-        above: The code and the words of the answers whose results it gets; empty if anything is hidden.
+        above: The question, code and words of the answers that it names; empty if anything is hidden.
         words: What the agent has said about the result.
         source: The whole code; empty if the agent has answered in words alone, which are then the result.
         number: 1, plus one for each answer that was sent back before it.

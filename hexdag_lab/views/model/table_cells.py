@@ -49,11 +49,15 @@ def _is_blank(cell: Any) -> bool:
     return isinstance(cell, str) and not cell
 
 
+def is_label_name(name: str) -> bool:
+    return bool(_LABEL.search(snake_case(name).replace(" ", "_")))
+
+
 def format_column(cells: Sequence[Any], name: str, *, is_index: bool = False, digits: int = COLUMN_DIGITS) -> list[str]:
     """Return the texts of a column. Its numbers get the same decimals, so that they line up."""
     numbers = [cell for cell in cells if is_number(cell) and (_is_integer(cell) or isfinite(cell))]
     decimals = max((_decimals(number, digits) for number in numbers), default=0)
-    is_label = is_index or bool(_LABEL.search(snake_case(name).replace(" ", "_")))
+    is_label = is_index or is_label_name(name)
     is_label = not decimals and (is_label or all(int(number) in YEARS for number in numbers))
     times = [cell for cell in cells if isinstance(cell, datetime) and not is_missing(cell)]
     has_only_days = all(moment.time() == time() for moment in times)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -16,11 +15,10 @@ from hexdag_lab.core.base.errors import NoRetry, SchemaError
 from hexdag_lab.core.base.secrets import masked_text, masked_words
 from hexdag_lab.core.dag.answer import REPAIR, steer_call
 from hexdag_lab.core.dag.code.proposed_text.answer_function import parameters_in, python_name
-from hexdag_lab.core.dag.tasks import do_task
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.serialization import stored, values
 from hexdag_lab.serialization.answer_output import AnswerOutput
-from hexdag_lab.worker.code_inputs import holds_secret, variable_names
+from hexdag_lab.worker.code_inputs import inputs_for_code
 from hexdag_lab.worker.context import CodeBlob, RunContext, context
 from hexdag_lab.worker.failures import ExplainedFailure, failure_of
 from hexdag_lab.worker.files.watch import note_sandbox_files
@@ -37,7 +35,7 @@ def run_answer(inputs: dict[str, Any]) -> Any:
     assert ctx.task.computation.answer is not None
     ctx.notes()  # after this look, a further note makes the node start again, and its agent is asked
     services = current_services.get()
-    scratch = Scratch(ctx.task, services, inputs_for_code(ctx, inputs))
+    scratch = Scratch(ctx.task, services, inputs_for_code(ctx, inputs).values)
     outcome = call_answer(ctx, scratch, ctx.task.computation.answer.source)
     if outcome.error:
         fix = steer_call(ctx.task.run, ctx.node, REPAIR)
@@ -66,12 +64,6 @@ def keep_blob(ctx: RunContext, services: WorkerServices, data: bytes) -> str:
     digest = sha256(data).hexdigest()
     ctx._send(CodeBlob(digest, data))  # the lab stores it before it reads the next report
     return digest
-
-
-def inputs_for_code(ctx: RunContext, inputs: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the inputs that an agent's code gets: all but a task's own text, and those that hold a secret."""
-    variables = variable_names(inputs, is_task=ctx.asked is do_task)
-    return {variable: inputs[name] for name, variable in variables.items() if not holds_secret(name, inputs[name])}
 
 
 def call_answer(ctx: RunContext, scratch: Scratch, source: str) -> CodeOutcome:
