@@ -73,6 +73,7 @@ class CodeAnswer:
         approved_by: In a fork, who has approved it in that run.
         is_private: Whether it was given under `Lab(previews=False)`. Screens then hide its words too.
         note_texts: The notes that the agent had read, without keys. They go with its code when that leaves the lab.
+        conversation: Identifies the prompt and the inputs. With others, the agent begins a new conversation.
         rows_digest: Identifies the rows of that result in any order, with the files that they were made of.
         model: The name of the agent's model.
         copied_from: The other notebook from which a new question has taken it. `given_in` then has that one's run.
@@ -96,6 +97,7 @@ class CodeAnswer:
     approved_by: tuple[str, ...] | None = None
     is_private: bool = False
     note_texts: tuple[str, ...] = field(default=(), kw_only=True)
+    conversation: str = field(default="", kw_only=True)
     rows_digest: str = field(default="", kw_only=True)
     model: str = field(default="", kw_only=True)
     copied_from: str = field(default="", kw_only=True)

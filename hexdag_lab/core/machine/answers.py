@@ -8,7 +8,7 @@ from itertools import chain
 
 from hexdag_lab.core.base.canon import canonical
 from hexdag_lab.core.base.frozen import FrozenDict
-from hexdag_lab.core.dag.answer import MAX_ANSWERS, NO_FENCE, CodeAnswer, InputMark
+from hexdag_lab.core.dag.answer import NO_FENCE, CodeAnswer, InputMark
 from hexdag_lab.core.dag.code.display.exported_answers import unmasked_question_of
 from hexdag_lab.core.dag.dag import Dag, Entry
 from hexdag_lab.core.dag.node import NodeSpec
@@ -200,24 +200,22 @@ def computation_of(state: RunState, name: str) -> Computation | None:
         objections=FrozenDict({proposal.id: answer_reviews.objections_to(proposal) for proposal in answers}),
         refusal=answer_reviews.refusal_among(answers, question_digest(entry), state.nodes[name].notes.texts),
         is_hidden=bool(answer_reviews.hidden_nodes(state, name)),
-        sent_back=_sent_back_for_earlier_inputs(state, name),
+        sent_back=_sent_back(state, name),
         tries_copy=is_untried_copy(state, name) and fitting_answer(state, name) is not None,
     )
 
 
-def _sent_back_for_earlier_inputs(state: RunState, name: str) -> tuple[SentBack, ...]:
-    """New inputs start a new conversation, which must not lose what voters have asked for in the earlier one."""
+def _sent_back(state: RunState, name: str) -> tuple[SentBack, ...]:
+    """Return the answers that voters have sent back since one has passed. A new conversation must not lose them."""
     entry = state.dag.entries[name]
-    marks = {param: mark.fence or mark.sha256 for param, mark in input_marks(state, name).items()}
     proposals = [proposal for proposal in state.proposals.values() if proposal.is_answer and proposal.node == name]
     found = []
     for proposal in sorted(proposals, key=lambda proposal: state.arrivals[proposal.id]):
         answer, objections = answer_reviews.answer_in(proposal), answer_reviews.objections_to(proposal)
         is_unsettled = proposal.changeset.nodes[name].old == entry.spec.digest  # no answer has passed since
-        earlier_marks = {param: fence or digest for param, (digest, fence) in answer.inputs.items()}
-        if objections and is_unsettled and earlier_marks != marks:
-            found.append(SentBack(answer.source or answer.words, objections))
-    return tuple(found[-MAX_ANSWERS:])
+        if objections and is_unsettled:
+            found.append(SentBack(answer.source or answer.words, objections, answer.conversation))
+    return tuple(found)
 
 
 def _sandbox_for(state: RunState, name: str) -> Sandbox | None:

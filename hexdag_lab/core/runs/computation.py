@@ -45,6 +45,7 @@ class SentBack(NamedTuple):
 
     source: str
     objections: str
+    conversation: str  #: as in `CodeAnswer`
 
 
 class Computation(NamedTuple):
@@ -59,7 +60,7 @@ class Computation(NamedTuple):
     objections: FrozenDict[str]  #: for each answer that was sent back, by the id of its proposal: the voters' reasons
     refusal: str = ""  #: why the task has to fail, such as a person's rejection of its answer
     is_hidden: bool = False  #: the node or one above it has `preview=False`, so its result has no preview either
-    sent_back: tuple[SentBack, ...] = ()  #: the answers for earlier inputs, whose conversations cannot go on
+    sent_back: tuple[SentBack, ...] = ()  #: the answers that voters have sent back since one has passed
     tries_copy: bool = False  #: `answer` is from another notebook, and the agent is asked only if its code fails
 
 

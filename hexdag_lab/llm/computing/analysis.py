@@ -24,7 +24,7 @@ from hexdag_lab.core.base.errors import NoRetry, SchemaError
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.secrets import masked_text, masked_words
 from hexdag_lab.core.base.wording import shortened
-from hexdag_lab.core.dag.answer import CodeAnswer, notes_digest, steer_call, text_digest
+from hexdag_lab.core.dag.answer import MAX_ANSWERS, CodeAnswer, notes_digest, steer_call, text_digest
 from hexdag_lab.core.dag.code.proposed_text.answer_function import python_name
 from hexdag_lab.core.dag.tasks import TEXT, TITLE, do_task
 from hexdag_lab.core.runs.attempt import Spending
@@ -77,6 +77,7 @@ class Analysis:
         self._is_reminded = False
         self._explained_failure = 0  # how many definitions there were when the model was last told which one stands
         self._answers = 0
+        self._conversation = ""  # known once the present code has run
 
     def _tell_of_missing_inputs(self, withheld: dict[str, Secret]) -> None:
         ctx = self._ctx
@@ -95,12 +96,14 @@ class Analysis:
         if answer is not None and answer.source:  # new words are written for what the code returns now
             self._present = await asyncio.to_thread(self._tries.call_present_code, answer.source)
             pictures = (*self._present.pictures, *pictures)
+        step_text = self._step_text()
+        self._conversation = text_digest("\n".join([step_text, *self._tries.matter]))
         spending = ctx.task.spending or Spending()
         question = ModelQuestion(
             "run",
             ctx.node,
             self._instructions(),
-            f"{self._prompt()}\n{prompts.libraries_text()}",
+            self._prompt(step_text),
             spending=lambda: spending,
             called=ctx.called,
             link=AgentLink.in_node(ctx.task.proposer),
@@ -125,11 +128,20 @@ class Analysis:
             return prompts.INSTRUCTIONS
         return f"{prompts.INSTRUCTIONS}\nYou are {agent.agent}. What you do: {agent.does}"
 
-    def _prompt(self) -> str:
+    def _prompt(self, step_text: str) -> str:
         task, mind = self._ctx.task, self._agent.mind
         goal = "" if task.goal == self._question else task.goal
         parts = [goal_text(mind, goal)] if goal or mind.goal else []
-        parts.append(f"Question: {self._question}")
+        # This conversation's own send-backs are later messages of it. In its prompt they would stop its replay.
+        sent_back = [answer for answer in self._computation.sent_back if answer.conversation != self._conversation]
+        parts.append(step_text)
+        parts += map(prompts.sent_back_text, sent_back[-MAX_ANSWERS:])
+        return "\n\n".join(parts)
+
+    def _step_text(self) -> str:
+        """Return the question, its inputs, and how to answer."""
+        task = self._ctx.task
+        parts = [f"Question: {self._question}"]
         if (briefing := task.briefing) is not None:
             follow_up = "" if briefing.question == self._question else briefing.question
             parts.append(briefing_text(briefing._replace(question=follow_up)).strip())
@@ -142,13 +154,13 @@ class Analysis:
             may_stay = present.tried is not None and not has_lost_note
             parts += prompts.present_answer_text(answer, present.outcome, may_stay=may_stay)
             parts.append(prompts.NOTE_IS_REMOVED if has_lost_note else "")
-        parts += map(prompts.sent_back_text, self._computation.sent_back)
         kind = return_type(self._ctx)
         returns = prompts.ANY_RESULT if kind is Any else _type_text(kind)
         parts.append(prompts.HOW_TO_ANSWER.format(first_line=self._tries.first_line, returns=returns))
         if (name := python_name(self._ctx.node)) in self._inputs:
             parts.append(prompts.HIDES_INPUT.format(name=name))
-        return "\n\n".join(filter(None, parts))
+        text = "\n\n".join(filter(None, parts))
+        return f"{text}\n{prompts.libraries_text()}"
 
     # -- the model's replies
 
@@ -266,6 +278,7 @@ class Analysis:
             model=self._agent.model,
             figures_digest=definition.figures_digest,
             note_texts=tuple(map(masked_words, self._reader.notes)),
+            conversation=self._conversation,
             rows_digest=rows_digest(definition.tried.result, definition.tried.files),
         )
 

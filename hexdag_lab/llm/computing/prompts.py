@@ -80,7 +80,7 @@ def answer_above_text(answer: AnswerAbove) -> str:
 
 def sent_back_text(answer: SentBack) -> str:
     code, objections = framed_whole(answer.source, "you"), framed_whole(answer.objections, "voters")
-    return f"For earlier data, you have answered with this:\n{code}\nIt was sent back:\n{objections}"
+    return f"You have already tried this answer:\n{code}\nIt was sent back:\n{objections}"
 
 
 def present_answer_text(answer: CodeAnswer, outcome: str, *, may_stay: bool) -> list[str]:

@@ -92,7 +92,7 @@ class Tries:
         self._codes: dict[TryPlace, str] = {}
         self._present_code = ""
         self._keep = partial(keep_blob, ctx, services)
-        self._matter = _matter_of(ctx.task.computation)
+        self.matter = _matter_of(ctx.task.computation)
         self._is_sandboxed = ctx.task.computation.sandbox is not None
         self._has_fault = False
 
@@ -168,7 +168,7 @@ class Tries:
                 raise
 
         keyed_by_inputs.add(step)
-        marked = tool(step, name=name, read_only=True, key=lambda code: [code, *self._matter])
+        marked = tool(step, name=name, read_only=True, key=lambda code: [code, *self.matter])
         while True:
             try:
                 return marked(code)
