@@ -79,6 +79,7 @@ if TYPE_CHECKING:
     from .scores.score import Score, score
     from .serialization.picture import Picture
     from .worker import Note, Rejected, RunContext, context, question, speaker, tool
+    from .worker.sandbox.taken_code import plain_result
 
 __version__ = "0.11.0"
 
@@ -168,6 +169,7 @@ __all__ = [
     "history",
     "improve",
     "node",
+    "plain_result",
     "python_source",
     "question",
     "score",
@@ -220,6 +222,7 @@ _NAMES = {
     ".judge.built_in_agents.prompt_writer.agent": "PromptWriter",
     ".judge.built_in_agents.tuner.agent": "Tuner",
     ".worker": "Note Rejected RunContext context question speaker tool",
+    ".worker.sandbox.taken_code": "plain_result",
     ".scores.score": "Score score",
     ".serialization.picture": "Picture",
 }

@@ -65,7 +65,7 @@ class Picture:
     def replace_figures(cls, value: Any) -> Any:
         """Return a value with a picture in place of each figure or axes, also inside of lists, tuples and dicts.
 
-        The sandbox does this to an agent's answer, so `run.code()` calls it if a node below needs the pictures."""
+        A question takes a variable in this form."""
         if type(value) is dict:
             return {key: cls.replace_figures(item) for key, item in value.items()}
         if type(value) in (list, tuple):

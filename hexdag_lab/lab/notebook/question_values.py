@@ -73,7 +73,7 @@ def kept_value(shipping: Shipping, state: RunState, name: str, taken: TakenValue
     specs = sorted(state.dag.nodes.values(), key=lambda spec: spec.name != name)
     keys = (own_inputs(spec).get(variable, "") for spec in specs)
     earlier = dict.fromkeys(state.inputs[key] for key in keys if key in state.inputs)
-    for kept in earlier:
+    for kept in (*_former_result(state, variable), *earlier):
         if _stored_digest(shipping, kept) == digest and shipping.renew(kept):
             return kept
     try:
@@ -82,6 +82,15 @@ def kept_value(shipping: Shipping, state: RunState, name: str, taken: TakenValue
         raise Refused(f"{variable} cannot be stored ({error})", rule="question-input", fix=READ_FIRST) from None
     _digests[kept.sha256] = digest
     return kept
+
+
+def _former_result(state: RunState, variable: str) -> list[ValueRef]:
+    """Return the stored result of the node whose place a variable has taken, as after *Take the code*.
+
+    The words of a follow-up were written for those very bytes."""
+    all_records = (state.nodes, *(version.nodes for version in reversed(state.versions)))
+    record = next((records[variable] for records in all_records if variable in records), None)
+    return [record.result] if record is not None and record.result is not None and record.result.sha256 else []
 
 
 def _digest(value: Any) -> bytes:

@@ -2,6 +2,7 @@
 
     %%ask drop(sales)              # > Why did revenue fall?
     Why did revenue fall?    →     # Written by the agent analyst.
+                                   @plain_result
                                    def drop(sales): …
 
                                    drop = drop(sales)
@@ -20,8 +21,11 @@ from functools import partial
 from typing import NamedTuple
 
 from hexdag_lab.core.base.errors import Refused
+<<<<<<< Updated upstream
 from hexdag_lab.core.dag.asked import with_inputs_named
 from hexdag_lab.core.dag.code.display.exported_answers import uses_pictures
+=======
+>>>>>>> Stashed changes
 from hexdag_lab.core.dag.code.syntax import Function, ImportStatement, bindings, parsed, root_of
 from hexdag_lab.core.dag.structure.entry import Entry
 from hexdag_lab.core.machine.explain.answers import exported_answer
@@ -55,8 +59,7 @@ def take_answer(state: RunState, name: str, other_cells: Sequence[str], variable
     entry = None
     if name in state.dag:
         is_taken = partial(_is_taken, other_cells, variables)
-        needs_pictures = any(map(uses_pictures, readers))
-        entry = exported_answer(state.dag, state.inputs, name, is_taken=is_taken, needs_pictures=needs_pictures)
+        entry = exported_answer(state.dag, state.inputs, name, is_taken=is_taken, for_cell=True)
     if entry is None or entry.spec.source is None:
         raise Refused(f"{name} has no code for its present question", rule="no-answer", fix="wait for its answer")
     code = entry.spec.source.definitions[-1].text

@@ -9,7 +9,7 @@ from hexdag_lab.core.base.safe_text import safe, safe_line
 from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.wording import listed
 from hexdag_lab.core.dag.answer import CodeAnswer
-from hexdag_lab.core.dag.code.display.exported_answers import IsTaken, as_function, question_of, reads_pictures
+from hexdag_lab.core.dag.code.display.exported_answers import IsTaken, as_function, question_of
 from hexdag_lab.core.dag.code.secrets import masked_code
 from hexdag_lab.core.dag.dag import Dag, Entry
 from hexdag_lab.core.dag.node import NodeSpec
@@ -146,19 +146,19 @@ def exported_answer(
     *,
     is_taken: IsTaken,
     module: str = "__main__",
-    needs_pictures: bool = False,
+    for_cell: bool = False,
 ) -> Entry | None:
     """Return an answered node as an ordinary function; None if it has no answer to its present question.
 
     The last of its `spec.source.definitions` is the text for a file or a cell. The keywords are those of
-    `as_function`, and `inputs` are the run's."""
+    `as_function`, and `inputs` are the run's. With `for_cell`, any other cell may read its value."""
     entry = dag.entries[name]
     answer = entry.spec.answer
     if answer is None or not answer.source or answer.question != question_digest(entry):
         return None
     shared = {key: key for key in shared_inputs(dag, inputs)}
     run_inputs = shared if names_no_input(entry) else taken_by_parameter(entry, inputs)
-    needs_pictures |= any(reads_pictures(dag.nodes[below]) for below in dag.below(name))
+    keeps_figures = not for_cell and not dag.below(name)
     return as_function(
-        entry, run_inputs, graph_names={*dag, *inputs}, is_taken=is_taken, module=module, needs_pictures=needs_pictures
+        entry, run_inputs, graph_names={*dag, *inputs}, is_taken=is_taken, module=module, keeps_figures=keeps_figures
     )

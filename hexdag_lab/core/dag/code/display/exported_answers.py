@@ -4,6 +4,8 @@ Only text is read and written here. The answer's code is never imported or run.
 
 Its imports, helpers and constants stand above the function, as the agent has written them. If one of their names
 means something else where the text goes, all of it is enclosed in one function, which binds only the node's name.
+
+The sandbox has made plain data of the function's result, on which the code below relies. `@plain_result` does that now.
 """
 
 from __future__ import annotations
@@ -33,6 +35,7 @@ from hexdag_lab.core.dag.code.syntax import (
     compiled,
     first_line,
     global_names,
+    last_line,
     lines_of,
     parsed,
 )
@@ -47,7 +50,7 @@ IsTaken = Callable[[str, str], bool]
 _INDENT = "    "
 _QUESTION, _AUTHOR = "# >", "# Written by the agent"  #: how the lines of a heading begin
 _DRAWS = re.compile(r"plot|seaborn|\.hist\b")
-_OF_PICTURE = re.compile(r"\w\.png\b(?!['\"])|[\])]\.png\b|\.save\(|\bPicture\b")  #: a figure has none of these
+_PLAIN_CALLS = frozenset({"bool", "float", "int", "len", "str"})
 _UNESCAPED = {param: name for name, param in ESCAPED_INPUTS.items()}
 
 
@@ -67,18 +70,6 @@ def unmasked_question_of(spec: NodeSpec) -> str:
     return docstring or spec.name
 
 
-def reads_pictures(spec: NodeSpec) -> bool:
-    """Whether the code of a node may use an `hx.Picture` in a way that would fail with a figure."""
-    texts = [] if spec.source is None else [part.text for part in spec.source.definitions]
-    if spec.answer is not None:
-        texts = [spec.answer.source]
-    return any(map(uses_pictures, texts))
-
-
-def uses_pictures(code: str) -> bool:
-    return _OF_PICTURE.search(code) is not None
-
-
 def as_function(
     entry: Entry,
     run_inputs: Mapping[str, str],
@@ -86,7 +77,7 @@ def as_function(
     graph_names: Collection[str],
     is_taken: IsTaken,
     module: str,
-    needs_pictures: bool,
+    keeps_figures: bool,
 ) -> Entry:
     """Return an answered node as one that needs no agent. It has only the text of its code, so it cannot run.
 
@@ -98,13 +89,16 @@ def as_function(
         graph_names: The nodes and inputs of the run. A parameter with such a name would be filled.
         is_taken: Tells which names the text must not bind.
         module: Where the function goes, unless it needs definitions of the asking function's module.
-        needs_pictures: Whether a node below needs its figures as the sandbox has given them: as `hx.Picture`.
+        keeps_figures: Whether code that draws returns its figures as they are, and not as `hx.Picture`.
     """
     spec = entry.spec
     assert spec.answer is not None
     code = masked_code(spec.answer.source).rstrip() + "\n"
     name = python_name(spec.name)
     parameters = _parameters(code, name)
+    needs_plain_result = not keeps_figures if _DRAWS.search(code) else not _returns_scalar(code, name)
+    if needs_plain_result:
+        code = _with_plain_result(code, name)
     upstreams = {wire.up if wire.param == MANY else wire.param: wire.up for wire in entry.wires if wire.param}
     all_sources = {_UNESCAPED.get(param, param): source for param, source in {**run_inputs, **upstreams}.items()}
     variables = python_names(all_sources)
@@ -114,9 +108,8 @@ def as_function(
 
     result_type, owners = _owners_definitions(spec)
     would_be_filled = any(param in graph_names for param in parameters if param not in filled)
-    converts_figures = needs_pictures and bool(_DRAWS.search(code))
-    if (result_type or converts_figures or would_be_filled or not _can_stand_alone(code, name, is_taken)) and (
-        enclosed := _enclosed(code, name, filled, result_type, converts_figures=converts_figures)
+    if (result_type or would_be_filled or not _can_stand_alone(code, name, is_taken)) and (
+        enclosed := _enclosed(code, name, filled, result_type)
     ):
         code, parameters = enclosed, filled
 
@@ -154,6 +147,32 @@ def _function_in(code: str, name: str) -> Function | None:
 def _parameters(code: str, name: str) -> list[str]:
     function = _function_in(code, name)
     return [] if function is None else [arg.arg for arg in (*function.args.args, *function.args.kwonlyargs)]
+
+
+def _returns_scalar(code: str, name: str) -> bool:
+    """Whether the text alone shows that a function returns a plain number, text or truth value."""
+    function = _function_in(code, name)
+    if function is None or function.decorator_list:
+        return False
+    return all(_is_scalar(node.value) for node in ast.walk(function) if isinstance(node, ast.Return))
+
+
+def _is_scalar(value: ast.expr | None) -> bool:
+    if isinstance(value, ast.Call):
+        return isinstance(value.func, ast.Name) and value.func.id in _PLAIN_CALLS
+    return value is None or isinstance(value, ast.Constant | ast.JoinedStr)
+
+
+def _with_plain_result(code: str, name: str) -> str:
+    function, lines = _function_in(code, name), lines_of(code)
+    if function is None:
+        return code
+    lines.insert(first_line(function) - 1, "@plain_result\n")
+    futures = [part for part in body_of(code) if isinstance(part, ast.ImportFrom) and part.module == "__future__"]
+    top = last_line(futures[-1]) if futures else 0  # no import may stand above those
+    gap = "\n\n" if lines[top].startswith(("@", "def ", "class ")) else ""
+    lines.insert(top, f"from hexdag_lab import plain_result\n{gap}")
+    return "".join(lines)
 
 
 def _asking_function(spec: NodeSpec) -> Function | None:
@@ -198,7 +217,7 @@ def _can_stand_alone(code: str, name: str, is_taken: IsTaken) -> bool:
     return not any(hasattr(builtins, helper) or is_taken(helper, text) for helper, text in helpers.items())
 
 
-def _enclosed(code: str, name: str, parameters: list[str], result_type: str, *, converts_figures: bool) -> str:
+def _enclosed(code: str, name: str, parameters: list[str], result_type: str) -> str:
     """Return one function that holds all of the code, and calls it; empty if it would then do something else."""
     nodes = list(ast.walk(parsed(code)))
     if any(isinstance(node, ast.Global) for node in nodes) or bindings(code).keys() & set(parameters):
@@ -209,9 +228,6 @@ def _enclosed(code: str, name: str, parameters: list[str], result_type: str, *, 
     for number, line in enumerate(lines_of(code), 1):
         lines.append(line if number in inside_strings or not line.strip() else _INDENT + line)
     value = f"{name}({', '.join(f'{param}={param}' for param in parameters)})"
-    if converts_figures:
-        lines.append(f"\n{_INDENT}import hexdag_lab\n")
-        value = f"hexdag_lab.Picture.replace_figures({value})"
     if result_type:
         lines.append(f"\n{_INDENT}import pydantic\n")
         value = f"pydantic.TypeAdapter({result_type}).validate_python({value})"
