@@ -21,11 +21,7 @@ from functools import partial
 from typing import NamedTuple
 
 from hexdag_lab.core.base.errors import Refused
-<<<<<<< Updated upstream
 from hexdag_lab.core.dag.asked import with_inputs_named
-from hexdag_lab.core.dag.code.display.exported_answers import uses_pictures
-=======
->>>>>>> Stashed changes
 from hexdag_lab.core.dag.code.syntax import Function, ImportStatement, bindings, parsed, root_of
 from hexdag_lab.core.dag.structure.entry import Entry
 from hexdag_lab.core.machine.explain.answers import exported_answer
