@@ -14,8 +14,14 @@ from hexdag_lab.core.votes.policy import Electorate
 
 YES, ABSTAIN, ABSENT = (Choice.APPROVE, ""), (Choice.ABSTAIN, ""), (Choice.ABSENT, "it is down")
 NO, MUTE_NO, CHANGES = (Choice.REJECT, "wrong"), (Choice.REJECT, " "), (Choice.REQUEST_CHANGES, "wrong")
+UNPAID, ABSENT_IN_0_11 = (Choice.ABSENT, "no money"), (Choice.ABSENT, "it was down")
 SILENT = None
 A_DAY = 86_400
+
+
+def ballot_of(name, choice):
+    marks = {ABSENT: {"is_missed_review": True}, UNPAID: {"is_missed_review": True, "needed_money": 1}}
+    return Ballot(*choice, voter=name, **marks.get(choice, {}))
 
 
 def vote_on(policy, choices, **facts):
@@ -23,7 +29,7 @@ def vote_on(policy, choices, **facts):
     seats = [Seat("dana", human=True, implicit=True)]
     seats += [Seat(name, votes="here") for name in choices if len(name) == 1]
     seats += [Seat("lena", human=True)] if "lena" in choices else []
-    ballots = {name: Ballot(*choice, voter=name) for name, choice in choices.items() if choice is not SILENT}
+    ballots = {name: ballot_of(name, choice) for name, choice in choices.items() if choice is not SILENT}
     electorate = Electorate(tuple(seats), "analyst", "dana", 0.0, additive=False, touches=("answer",), answer_number=1)
     return policy_for_answer(policy_of(policy), ballots), ballots, replace(electorate, counts_owners_no=True, **facts)
 
@@ -40,7 +46,19 @@ def outcome(policy, choices, now=0, **facts):
         ("solo", {}, "yes"),
         ("solo", {"lena": SILENT}, "yes"),
         (PersonForRisk(solo()), {"a": YES}, "yes"),
-        ("solo", {"a": ABSTAIN, "b": ABSENT}, "yes"),
+        ("solo", {"a": ABSTAIN, "b": ABSTAIN}, "yes"),
+        ("solo", {"a": ABSTAIN, "b": ABSENT}, "dana no_review"),
+        ("solo", {"a": ABSENT, "b": SILENT}, "b"),
+        ("solo", {"a": ABSENT, "b": YES}, "yes"),
+        ("solo", {"a": ABSENT, "b": NO}, "no"),
+        ("solo", {"a": ABSENT, "lena": YES}, "dana no_review"),
+        ("solo", {"a": ABSENT, "dana": YES}, "yes no_review"),
+        ("solo", {"a": ABSENT_IN_0_11}, "yes"),
+        ("solo", {"a": UNPAID}, "a"),
+        ("solo", {"a": UNPAID, "b": YES}, "a"),
+        ("solo", {"a": UNPAID, "b": ABSENT}, "a"),
+        ("pair", {"a": ABSENT}, "dana"),
+        ("committee", {"a": UNPAID}, "a"),
         ("solo", {"a": YES, "b": YES, "c": NO}, "yes"),
         ("solo", {"a": YES, "b": NO}, "no"),
         ("solo", {"a": YES, "b": YES, "c": CHANGES}, "no"),
@@ -62,7 +80,7 @@ def outcome(policy, choices, now=0, **facts):
         ("owners", {"a": NO}, "no"),
         ("owners", {"dana": YES}, "yes policy_unmet"),
         ("committee", {"a": YES}, "yes"),
-        ("committee", {"a": ABSENT}, "dana policy_unmet"),
+        ("committee", {"a": ABSENT}, "dana no_review"),
         ("committee", {"a": SILENT, "dana": NO}, "no"),
         (hx.Majority(), {}, "dana policy_unmet"),
         (hx.Majority(), {"a": YES, "b": YES, "lena": (Choice.REQUEST_CHANGES, "")}, "no"),
@@ -89,6 +107,11 @@ def test_agents_cannot_send_the_third_answer_back(choices, expected):
     assert outcome("solo", choices, answer_number=3) == expected
 
 
+@pytest.mark.parametrize(("choice", "expected"), [(ABSTAIN, "yes"), (ABSENT, "dana no_review"), (UNPAID, "a")])
+def test_a_deadline_that_approves_passes_no_answer_whose_review_is_missing(choice, expected):
+    assert outcome(hx.HumanApproval() & hx.Deadline(5, "approve"), {"a": choice}, now=A_DAY) == expected
+
+
 def test_the_owner_decides_in_place_of_models_that_may_not_see_the_data():
     assert outcome("solo", {"a": YES}, lacks_models=True) == "dana hidden_data"
 
@@ -101,6 +124,7 @@ def test_the_owner_decides_in_place_of_models_that_may_not_see_the_data():
         ("committee", {"a": SILENT}, 600),
         ("committee", {"a": SILENT, "lena": SILENT}, None),
         ("committee", {"a": ABSENT}, None),
+        ("committee", {"a": UNPAID}, None),
         (hx.HumanApproval() & hx.Deadline(5, "approve"), {}, 5),
     ],
 )

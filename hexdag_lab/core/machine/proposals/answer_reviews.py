@@ -9,7 +9,7 @@ from hexdag_lab.core.dag.answer import CodeAnswer
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.core.votes.ballot import OBJECTIONS, Ballot, Choice
-from hexdag_lab.core.votes.policies.for_answers import WhyOwner, policy_for_answer
+from hexdag_lab.core.votes.policies.for_answers import WhyOwner, is_asked, policy_for_answer
 
 
 class AnswerReview(NamedTuple):
@@ -44,6 +44,19 @@ def review_of(state: RunState, proposal: Proposal, viewer: str | None = None) ->
         is_sent_back=bool(objections_to(proposal)),
         why_owner=why_owner,
     )
+
+
+def failed_reviewers(state: RunState, proposal: Proposal) -> tuple[str, ...]:
+    """Return the agents that have failed to review an open answer, and can be asked again."""
+    if proposal.terminal:
+        return ()
+    voters = (ballot.voter for ballot in proposal.ballots if ballot.is_missed_review and ballot.needed_money is None)
+    return tuple(voter for voter in voters if voter in state.seats and is_asked(state.seats[voter]))
+
+
+def unpaid_reviewers(proposal: Proposal) -> tuple[str, ...]:
+    """Return the agents for whose reviews of an answer the budget has had too little money."""
+    return tuple(ballot.voter for ballot in proposal.ballots if ballot.needed_money is not None)
 
 
 def approved_answer(state: RunState, name: str) -> Proposal | None:

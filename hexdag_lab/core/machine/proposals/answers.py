@@ -117,7 +117,7 @@ def ballots_at_deadline(state: RunState, proposal: Proposal, now: float) -> list
 
 def supersede_earlier(step: Step, proposal: Proposal) -> None:
     """End the other open answers of the node that has just proposed one."""
-    for other in _open_answers(step.state):
+    for other in step.state.open_answers():
         if other.node == proposal.node and other.id != proposal.id:
             why = f"{proposal.id} takes its place"
             end(step, ev.ProposalSuperseded, other.id, why, proposal.by, other=proposal.id)
@@ -125,7 +125,7 @@ def supersede_earlier(step: Step, proposal: Proposal) -> None:
 
 def follow_nodes(step: Step) -> None:
     """End the open answers that no longer fit their nodes, and let the nodes of the others wait for the vote."""
-    for proposal in _open_answers(step.state):
+    for proposal in step.state.open_answers():
         if why := _why_outdated(step.state, proposal):
             end(step, ev.ProposalSuperseded, proposal.id, why, LAB)
             continue
@@ -139,10 +139,6 @@ def follow_nodes(step: Step) -> None:
                 waits_for=proposal.id,
                 saved=None,
             )
-
-
-def _open_answers(state: RunState) -> list[Proposal]:
-    return [proposal for proposal in state.open_proposals() if proposal.is_answer]
 
 
 def _why_outdated(state: RunState, proposal: Proposal) -> str:

@@ -1,6 +1,8 @@
 """Who decides on the answer of an agent that computes. `AnswerVote` adds these rules to the run's policy.
 
-- Under "solo", the agents' majority decides, and no person is awaited. Without a yes or a no, the answer passes.
+- Under "solo", the agents' majority decides, and no person is awaited.
+- If no agent says yes or no, the answer passes, unless one has failed. Then the owner decides.
+- An agent that lacks the money for its review has not failed, and is awaited.
 - An answer is only rejected if it can go back with reasons, or if a person objects. Otherwise the owner decides.
 - Nothing expires: at a deadline, the agents that have not voted count as absent.
 """
@@ -30,7 +32,7 @@ from .people import HumanApproval, OwnerDecides, PersonForRisk, opinion_of
 from .presets import solo
 from .weights import Majority
 
-WhyOwner = Literal["", "hidden_data", "policy_unmet", "no_reason", "last_answer"]
+WhyOwner = Literal["", "hidden_data", "policy_unmet", "no_reason", "last_answer", "no_review"]
 """Why the owner decides in place of the voters; empty if the owner does not."""
 
 #: for screens, and for the text of a tally
@@ -39,6 +41,7 @@ WHY_OWNER: dict[WhyOwner, str] = {
     "policy_unmet": "the policy cannot be met",
     "no_reason": "it was voted down without a reason",
     "last_answer": f"{MAX_ANSWERS} answers have not passed",
+    "no_review": "its review has failed",
 }
 NOT_REVIEWED = "not reviewed"
 
@@ -61,6 +64,7 @@ class AnswerVote(WrappingPolicy):
 
     def ruling(self, ballots: Ballots, electorate: Electorate, now: float) -> AnswerRuling:
         """Return the verdict, in which a no either sends the answer back or is a person's."""
+        ballots = {name: ballot for name, ballot in ballots.items() if ballot.needed_money is None}
         of_people, of_agents = _split(ballots, electorate)
         final_choices = OBJECTIONS if self.is_solo else (Choice.REQUEST_CHANGES,)
         for ballot in of_people:
@@ -73,6 +77,8 @@ class AnswerVote(WrappingPolicy):
             return ruling
         if ruling.opinion.verdict is Verdict.YES and Choice.APPROVE in choices_of_people:
             return ruling
+        if ruling.opinion.verdict is not Verdict.PENDING and self._lacks_review(ballots, electorate):
+            return _without_review(ballots, electorate)
 
         objections = [ballot for ballot in of_agents if ballot.choice in OBJECTIONS]
         reasons = [ballot for ballot in objections if ballot.reason.strip()]
@@ -91,10 +97,18 @@ class AnswerVote(WrappingPolicy):
             return AnswerRuling(Opinion(Verdict.NO, f"sent back by {', '.join(ballot.voter for ballot in reasons)}"))
         return owners_ruling
 
+    def _lacks_review(self, ballots: Ballots, electorate: Electorate) -> bool:
+        """Whether an agent has missed its review, and no other has said yes or no."""
+        _, of_agents = _split(ballots, electorate)
+        is_missed = any(ballot.is_missed_review for ballot in (self.ballots | ballots).values())
+        return is_missed and all(ballot.choice is Choice.ABSTAIN for ballot in of_agents)
+
     def _by_policy(self, ballots: Ballots, electorate: Electorate, now: float) -> AnswerRuling:
         if electorate.lacks_models:
             return _by_owner(ballots, electorate, "hidden_data")
         if self.is_solo:
+            if self._lacks_review(ballots, electorate):
+                return _without_review(ballots, electorate)
             return AnswerRuling(self._by_agents(ballots, electorate))
         opinion = opinion_of(self.policy, ballots, electorate, now)
         if opinion.verdict is Verdict.NO and opinion.expired:
@@ -161,6 +175,15 @@ def _split(ballots: Ballots, electorate: Electorate) -> tuple[list[Ballot], list
     """Return the ballots that people have really cast, and those that agents have."""
     cast = [(seat, ballots[seat.id]) for seat in electorate.seats if seat.id in ballots and ballots[seat.id].present]
     return [ballot for seat, ballot in cast if seat.human], [ballot for seat, ballot in cast if not seat.human]
+
+
+def _without_review(ballots: Ballots, electorate: Electorate) -> AnswerRuling:
+    """The owner decides, once no agent is left that could still review the answer."""
+    ruling = _by_owner(ballots, electorate, "no_review")
+    missing_agents = _missing_agents(ballots, electorate)
+    if missing_agents and ruling.opinion.verdict is Verdict.PENDING:
+        return AnswerRuling(waiting_for(missing_agents))
+    return ruling
 
 
 def _by_owner(ballots: Ballots, electorate: Electorate, why: WhyOwner) -> AnswerRuling:
