@@ -17,6 +17,7 @@ from hexdag_lab.runtime.process_ids import check_system
 from hexdag_lab.runtime.temporary_folders import remove_abandoned_cells
 
 from .commands import (
+    ask_again,
     audit,
     calls,
     check,
@@ -61,6 +62,7 @@ MODULES = (
     calls,
     steps,
     decisions,
+    ask_again,
     tell,
     pull,
     queues,

@@ -17,7 +17,7 @@ WIDTH = 79  #: columns
 #: every command, by task
 TASKS = {
     "Work with a queue": "add cases rate test health",
-    "Review and decide": "inbox vote answer tell steer remove-notes try pull judge trust simulate-votes",
+    "Review and decide": "inbox vote ask-again answer tell steer remove-notes try pull judge trust simulate-votes",
     "Run a graph": "demo new run serve runs attach retry rerun run-stale set-result revert finish",
     "Read what has happened": "result steps items conversation calls diff compare code story replay audit",
     "Check and improve a prompt or a notebook": "check improve history experiments submit finish-study "

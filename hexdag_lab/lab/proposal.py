@@ -626,6 +626,18 @@ class ProposalHandle(ProposalView):
         change = reverted(state, target)
         return submit(self._connection, self._run_id, change, by=by, reason=reason, title=title, back_to=target)
 
+    def ask_again(self, by: Agent | str | None = None) -> None:
+        """Ask the agents again that have failed to review this answer, also if they are suspended. It does not wait.
+
+        Args:
+            by: Defaults to the lab's owner.
+
+        Raises:
+            Refused: If it is no answer, or no reviewer has failed.
+            AlreadyDecided: If it is decided.
+        """
+        self._command(ms.AskAgain(time.time(), name_of(by or self._connection.owner), self._id))
+
     def withdraw(self, by: Agent | str | None = None, *, reason: str = "") -> None:
         """Withdraw the proposal.
 

@@ -206,7 +206,7 @@ class Remote:
         known = self._asked.setdefault(run, set())
         for ask in unasked(state):
             proposal = state.proposals[ask.proposal]  # revised or tested, it is another question
-            asked = (ask.proposal, ask.agent, f"{proposal.seen} {proposal.tests_ended}")
+            asked = (ask.proposal, ask.agent, f"{proposal.seen} {proposal.tests_ended} {proposal.asked_again}")
             if ask.agent in names and asked not in known:
                 if await self._runs.is_within_step(run, state, events):  # the same step may decide it without a vote
                     break

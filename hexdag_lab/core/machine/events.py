@@ -1004,6 +1004,15 @@ class VoterAdded(Event):
 
 
 @record
+class VotersAskedAgain(Event):
+    """These agents have missed their review of an answer, and are asked again. The deadline starts again too."""
+
+    proposal: str
+    agents: tuple[str, ...]
+    by: str
+
+
+@record
 class CallReferred(Event):
     """A person decides the call of a tool, although agents that were trusted have approved it."""
 
@@ -1138,7 +1147,7 @@ AnyEvent = (
     | CaseJobChanged | CaseTestCharged | CaseTested | CaseTestEnded | CaseTestStarted
     | JournalRepaired | NoteMissed | NotesRead | CallSkipped
     | HoldBegan | HoldAnswered | HoldEnded | HoldsPaused | HoldsResumed | TurnBegan | TurnEnded | GoalChecked
-    | SpendingAllowed | SpendingExpected | SpendingHeld | TrialProgressed | VoterAdded
+    | SpendingAllowed | SpendingExpected | SpendingHeld | TrialProgressed | VoterAdded | VotersAskedAgain
     | CallReferred | ChangeReferred | RequestReplaced | RulesChanged | VoteHandedOver
     | ToolPolicySet | RequestAnswered | EvaluationPlaced | CaseRated | CasesChecked | ChecksSet
     | ChangeWentWrong | OutcomeRecorded | OptionsSet
@@ -1155,7 +1164,7 @@ UNHOOKED = (
     ActionAdopted, CasesMatched, ItemsReturned, KeysRenamed, MatchClosed, CaseRated, CasesChecked, ChecksSet,
     ActionsInherited, ActionsReleased, NodeParked, NodeUnparked, SlotAwaited, StepEnded, StepReached, StepsDropped,
     ItemsReported, HoldBegan, HoldAnswered, HoldEnded, CallsReserved, ModelCalled, CallRefused, StudyCharged, ModelsSet,
-    ProposalRenamed, OptionsSet,
+    ProposalRenamed, OptionsSet, VotersAskedAgain,
     RequestReplaced, VoteHandedOver, NodePaced, ToolPolicySet, PollRequested, PollStarted, ProbeDue,
     CaseListens, CaseReceived, DeadlinesPassed, ListenerLeft, MessagesPassedOver, StepsRepeated,
     CaseRetried, CasesAdded, CasesArchived, CasesLeased, CasesMoved, LoadDue, QueueTermsSet, StageEnded, WalkerChanged,

@@ -396,6 +396,13 @@ class Withdraw(_Sent):
 
 
 @record
+class AskAgain(_Order):
+    """Ask the agents again that have failed to review an answer."""
+
+    proposal: str
+
+
+@record
 class Pause(_Order):
     """Start nothing more."""
 
@@ -848,6 +855,7 @@ class VoterAbsent(_Sent):
     agent: str
     why: str
     overlaps: bool = field(default=False, kw_only=True)
+    needed_money: Fraction | None = field(default=None, kw_only=True)  #: if the run's budget was too small for its call
 
 
 @record
@@ -954,7 +962,7 @@ Message = (
     | StopNode | AllowSpending | ExpectSpending | SetModels | ReserveCall | CallsReported | AskRoom | ChargeStudy
     | ResultKept | PreviewMade | LookedUp | LeaseTaken | LeaseBusy | LeaseLost
     | VoterAbsent | AnswererAbsent | HooksReturned | ChargeExperimenter | Reviewed | Called | Slept | Tick | Dispatch
-    | RecordGoalCheck | SetOptions
+    | RecordGoalCheck | SetOptions | AskAgain
     | AgentQueued | SetToolPolicy | SetQueueTerms | AddCases | RetryCases | CancelCases | Poll | ArchiveCases
 )  # fmt: skip
 
@@ -969,5 +977,5 @@ COMMANDS: tuple[Any, ...] = (
     StartRun, Join, Propose, CastBallot, AnswerQuestion, TryOut, Judge, Withdraw, Pause, Resume, Finish, Want, Attach,
     Leave, MarkFiles, SubmitExperiment, EndStudy, ExperimenterAbsent, ExperimenterDone, StopExperiment,
     DiscardExperiment, ExperimenterIdle, WriteNote, FlagExperiment, UnflagExperiment, LeaveStudy, DecideColumn,
-    CountUses, SetToolPolicy, SetQueueTerms, AddCases, RetryCases, CancelCases, Poll, SetOptions,
+    CountUses, SetToolPolicy, SetQueueTerms, AddCases, RetryCases, CancelCases, Poll, SetOptions, AskAgain,
 )  # fmt: skip

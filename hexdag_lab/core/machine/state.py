@@ -359,6 +359,11 @@ class RunState(NamedTuple):
         """Whether a trial without a proposal is under way, which keeps the run awake."""
         return any(id_ not in self.proposals and not trial.over for id_, trial in self.trials.items())
 
+    def open_answers(self) -> list[Proposal]:
+        """The answers of agents that compute which are not decided yet."""
+        proposals = (self.proposals[id_] for id_ in sorted(self.timed))  # `open` may have thousands of calls of tools
+        return [proposal for proposal in proposals if proposal.is_answer]
+
     def open_proposals(self) -> Iterator[Proposal]:
         """Proposals that are not decided, the most urgent first."""
         found = [self.proposals[id_] for id_ in self.open]

@@ -406,6 +406,7 @@ class Proposal:
     why_not_run: str = field(default="", kw_only=True)
     is_answer: bool = field(default=False, kw_only=True)  #: its `node` gives itself a `CodeAnswer`, and nothing else
     is_goal_note: bool = field(default=False, kw_only=True)  #: the lab tells a task why the goal is not met
+    asked_again: int = field(default=0, kw_only=True)  #: how often agents that had missed their review were asked again
 
     @property
     def answered_node(self) -> str:

@@ -57,6 +57,8 @@ class Ballot:
         in_bulk: Whether it was cast on many proposals at once. Such a yes earns agents no trust.
         arguments: Those that a person has corrected in the call of a tool, as JSON text.
         for_all: Whether "it was done" also holds for the other reworded calls of that tool.
+        is_missed_review: Whether the lab has cast it on an answer, for an agent that has failed or was too slow.
+        needed_money: If the budget had too little for that agent's review, what the review may cost.
 
     Example:
         >>> hx.Agent("critic", vote=lambda context: hx.Ballot("approve", "cheap"))
@@ -74,6 +76,9 @@ class Ballot:
     in_bulk: bool = field(default=False, repr=False)
     arguments: str = field(default="", repr=False)
     for_all: bool = field(default=False, repr=False)
+    # Up to release 0.11, answers passed in spite of such ballots. Their journals lack this mark, and so stay right.
+    is_missed_review: bool = field(default=False, repr=False, kw_only=True)
+    needed_money: Fraction | None = field(default=None, repr=False, kw_only=True)
 
     if TYPE_CHECKING:  # arguments may have wider types than the fields
 
@@ -91,6 +96,9 @@ class Ballot:
             in_bulk: bool = ...,
             arguments: str = ...,
             for_all: bool = ...,
+            *,
+            is_missed_review: bool = ...,
+            needed_money: Fraction | None = ...,
         ) -> None: ...
 
     @property

@@ -18,6 +18,7 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from concurrent.futures import Future
 from contextlib import suppress
 from dataclasses import replace
+from fractions import Fraction
 from functools import partial
 from math import inf
 from typing import Any, NamedTuple, TypeVar
@@ -61,6 +62,7 @@ from . import prompts as agent_prompts
 from . import watcher as watching
 from .first_plans import until_plan_is_due
 from .places import Places
+from .refused_calls import RefusedCalls
 from .stored_catalog import with_reloads
 
 T = TypeVar("T")
@@ -263,14 +265,18 @@ class AgentRunner:
             return self._absent(run, proposal, agent, f"suspended: {view.state.suspended[agent]}")
         if own.vote is None:
             return self._absent(run, proposal, agent, NOT_HERE)
+        refused_calls = RefusedCalls(self._link(run, agent))
         try:
             shown = ProposalView(view.state.proposals[proposal], view.state, agent, read=reader_of(view))
-            context = self.context(run, agent, view, shown)
+            context = self.context(run, agent, view, shown)._replace(link=refused_calls.link)
             answer = await _call(own.vote, own.seconds or VOTE_SECONDS, context)
             said = _cast(answer if isinstance(answer, Ballot) else Ballot(answer), proposal, agent)
         except Exception as error:  # an agent's own code: its error makes it absent
-            if self._is_asked_again(view, proposal) or _has_voted(self._door.view(run).state, proposal, agent):
+            state = self._door.view(run).state
+            if self._is_asked_again(view, proposal) or _has_voted(state, proposal, agent):
                 return None
+            if money := refused_calls.needed_money(error, state):  # no fault of the agent, so it is not counted
+                return self._absent(run, proposal, agent, _text(error), overlaps=True, needed_money=money)
             return self._absent(run, proposal, agent, _text(error), overlaps=self._overlaps(run, agent, began))
         if self._is_asked_again(view, proposal):
             return None
@@ -299,15 +305,17 @@ class AgentRunner:
         def called(call: Call) -> None:
             self._door.put(run, ms.Called(time.time(), agent, checked_as(Call, call, "a call of a model")))
 
+        catalog = with_reloads(self.catalog, view.state, self._shipping)
+        return Context(agent, view, proposal, catalog, called, link=self._link(run, agent), shipping=self._shipping)
+
+    def _link(self, run: str, agent: str) -> AgentLink:
         def reserve(intent: CallIntent) -> Future[Any]:
             return self._door.command(run, ms.ReserveCall(time.time(), intent))
 
         def store(texts: bytes) -> ValueRef:
             return ValueRef("json", len(texts), self._writes.put(self._shipping.blobs, texts), where="blob")
 
-        link = AgentLink(agent, reserve, store)
-        catalog = with_reloads(self.catalog, view.state, self._shipping)
-        return Context(agent, view, proposal, catalog, called, link=link, shipping=self._shipping)
+        return AgentLink(agent, reserve, store)
 
     def _overlaps(self, run: str, agent: str, began: float) -> bool:
         """Note that a call has failed. Returns whether it ran at the same time as one whose failure counts."""
@@ -316,11 +324,21 @@ class AgentRunner:
         self._failed_at[run, agent] = time.monotonic()
         return False
 
-    def _absent(self, run: str, proposal: str, agent: str, why: str, *, overlaps: bool = False) -> None:
+    def _absent(
+        self,
+        run: str,
+        proposal: str,
+        agent: str,
+        why: str,
+        *,
+        overlaps: bool = False,
+        needed_money: Fraction | None = None,
+    ) -> None:
         if self._is_reviewer(run, agent):
             self._door.put(run, ms.Reviewed(time.time(), proposal, agent, Choice.ABSENT, encodable(why)))
         else:
-            self._door.put(run, ms.VoterAbsent(time.time(), proposal, agent, why, overlaps=overlaps))
+            absence = ms.VoterAbsent(time.time(), proposal, agent, why, overlaps=overlaps, needed_money=needed_money)
+            self._door.put(run, absence)
 
     # -- questions
 

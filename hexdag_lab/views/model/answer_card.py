@@ -11,8 +11,9 @@ from hexdag_lab.core.dag.answer import MAX_ANSWERS, CodeAnswer
 from hexdag_lab.core.dag.code.secrets import masked_code
 from hexdag_lab.core.machine.explain.answers import proposed_answer, why_owner_decides
 from hexdag_lab.core.machine.explain.standing import progress_notes
-from hexdag_lab.core.machine.proposals.answer_reviews import answer_in, earlier_answer, review_of
+from hexdag_lab.core.machine.proposals.answer_reviews import answer_in, earlier_answer, failed_reviewers, review_of
 from hexdag_lab.core.machine.proposals.electorate import may_vote
+from hexdag_lab.core.machine.proposals.proposals import refusal_to_steer
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.core.votes.ballot import Ballot, Choice
@@ -46,6 +47,7 @@ def answer_facts(state: RunState, proposal: Proposal, viewer: str) -> AnswerFact
         "inputs": "" if shown.is_hidden else safe(answer.inputs_text),
         "read_it": read_it if shown.is_hidden else "",
         "why_asked": _why_asked(state, proposal, viewer),
+        "may_ask_again": bool(failed_reviewers(state, proposal)) and refusal_to_steer(state, viewer) is None,
         "notes": [] if proposal.terminal else progress_notes(state, proposal),
         "caveat": OUTVOTED if _may_be_outvoted(state, proposal, viewer) else "",
         "outcome": _outcome(state, proposal),

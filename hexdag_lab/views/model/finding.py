@@ -147,6 +147,9 @@ def _present_finding(view: RunView, node: str) -> NodeFinding:
         finding["remarks"].insert(0, f"Stale: {safe(cause)}")
     if approved is not None:
         _add_reviews(finding, view, approved)
+        if rec.set_by or (answer is not None and answer.stale and _has_run_again(view, node)):
+            for review in finding["reviews"]:
+                review["verdict"] += ", before this result"
         finding["remarks"] += _failed_votes(state, approved, is_hidden=finding["is_hidden"])
         if not finding["is_hidden"]:  # code is often sent back because it has values written into it
             finding["revision"] = _revision(view, approved)
@@ -427,7 +430,7 @@ def _failed_votes(state: RunState, proposal: Proposal, *, is_hidden: bool) -> li
     remarks = []
     for ballot in proposal.ballots:
         seat = state.seats.get(ballot.voter)
-        if ballot.choice is Choice.ABSENT and not (seat and seat.human):
+        if ballot.choice is Choice.ABSENT and ballot.needed_money is None and not (seat and seat.human):
             # An error may quote the result.
             reason = "" if is_hidden else clean(masked_words(ballot.reason), 2 * MAX_LINE).rstrip(".")
             remarks.append(f"{ballot.voter} could not review it{reason and ': '}{reason}. {AFTER_FAILED_VOTE}")

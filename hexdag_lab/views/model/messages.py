@@ -235,6 +235,13 @@ class DoAgain(_Do):
     proposal: str
 
 
+class DoAskAgain(_Do):
+    """Ask the agents again that have failed to review an answer."""
+
+    act: Literal["ask_again"]
+    proposal: str
+
+
 class DoWithdraw(_Do):
     """Withdraw one's own proposal."""
 
@@ -499,6 +506,7 @@ DoMessage = (
     | DoAnswer
     | DoEdit
     | DoAgain
+    | DoAskAgain
     | DoWithdraw
     | DoRequestReview
     | DoLeaveOut

@@ -8,6 +8,7 @@ from hexdag_lab.core.machine.answers import standing_answer
 from hexdag_lab.core.machine.explain.forgotten_actions import risks_of_note
 from hexdag_lab.core.machine.explain.needed import needed_for
 from hexdag_lab.core.machine.model_calls.cost_guard import describe_hold, open_holds
+from hexdag_lab.core.machine.proposals.answer_reviews import unpaid_reviewers
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.runs.run import SETTLED, NodeState, RunStatus
@@ -55,8 +56,11 @@ def question_cell(view: RunView, node: str, viewer: str) -> QuestionCellData:
     if hold := open_holds(state).get(node):
         cell["waits"] = f"asks before it goes on: {describe_hold(hold)}"
     if finding["state"] == "proposed":
-        voters = needed_for(state, state.proposals[finding["proposal"]], viewer).words(viewer)
+        proposal = state.proposals[finding["proposal"]]
+        voters = needed_for(state, proposal, viewer).words(viewer)
         cell["waits"] = f"The answer waits for {voters or 'its vote'}"
+        if unpaid_reviewers(proposal):
+            cell["waits"] = "The answer waits for its review, for which the budget has too little left"
     elif standing_answer(state, node) is not None:
         cell["waits"] = cell["waits"] or RUNS_AGAIN
     elif state.nodes[node].is_under_way:

@@ -345,6 +345,7 @@ class AnswerFacts(TypedDict):
     inputs: str  # as its agent has got them described
     read_it: str  # if words and result are hidden, the expression that has them
     why_asked: str  # why the owner decides in place of the voters
+    may_ask_again: NotRequired[bool]  # a reviewer has failed, and the viewer may have it asked again
     notes: list[str]  # on the progress of its vote
     caveat: str  # if the viewer's rejection alone would not end the task
     outcome: str  # "↩ Sent back by reviewer"; empty unless a vote has ended it

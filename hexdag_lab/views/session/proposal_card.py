@@ -57,6 +57,7 @@ class ProposalPart(_DecidingPart):
         "try",
         "edit",
         "again",
+        "ask_again",
         "withdraw",
         "request_review",
         "extend_study",

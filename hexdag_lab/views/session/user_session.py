@@ -339,6 +339,10 @@ def _again(user: UserSession, m: messages.DoAgain) -> str:
     return user.act("propose again", lambda by: proposal.propose_again(by))
 
 
+def _ask_again(user: UserSession, m: messages.DoAskAgain) -> str:
+    return user.act("ask a reviewer again", user.lab.proposal(str(m["proposal"])).ask_again)
+
+
 def _withdraw(user: UserSession, m: messages.DoWithdraw) -> str:
     proposal = user.lab.proposal(str(m["proposal"]))
     return user.act("withdraw a proposal", lambda by: proposal.withdraw(by, reason=str(m.get("reason", ""))))
@@ -561,7 +565,7 @@ _ON_LAB: Mapping[str, Callable[[UserSession, Any], str]] = {
     "request_review": _request_review, "write_note": _write_note, "flag_experiment": _flag_experiment,
     "unflag_experiment": _unflag_experiment, "invite_agent": _invite_agent, "leave_out": _leave_out,
     "answer_column": _answer_column, "rewind": _rewind, "retry_listening": _retry_listening,
-    "propose_revert": _propose_revert, "withdraw": _withdraw,
+    "propose_revert": _propose_revert, "withdraw": _withdraw, "ask_again": _ask_again,
 }  # fmt: skip
 _ON_RUN: Mapping[str, Callable[[UserSession, Run, Any], str]] = {
     "steer": _steer, "retry": _retry, "rerun": _rerun, "stale": _stale, "revert": _revert, "set": _set_result,

@@ -96,6 +96,7 @@ DECIDING = Scope(
         "answer",
         "edit",
         "again",
+        "ask_again",
         "withdraw",
         "request_review",
         "extend_study",

@@ -22,6 +22,7 @@ export type ToServer =
   | DoAnswer
   | DoEdit
   | DoAgain
+  | DoAskAgain
   | DoWithdraw
   | DoRequestReview
   | DoLeaveOut
@@ -377,6 +378,15 @@ export interface DoAgain {
   t: "do";
   n: number;
   act: "again";
+  proposal: string;
+}
+/**
+ * Ask the agents again that have failed to review an answer.
+ */
+export interface DoAskAgain {
+  t: "do";
+  n: number;
+  act: "ask_again";
   proposal: string;
 }
 /**
@@ -2214,6 +2224,7 @@ export interface AnswerFacts {
   inputs: string;
   read_it: string;
   why_asked: string;
+  may_ask_again?: boolean;
   notes: string[];
   caveat: string;
   outcome: string;

@@ -255,8 +255,9 @@ def test_a_failed_reviewer_is_named_with_its_error_and_the_advice_gets_a_review(
     ballots = [Misbehaviour(status=401)]
     lab.add_agent(hx.LLMAgent("reviewer", model="scripted", url=serve(lambda _: ballots[-1]).url))
     run = start(lab)
+    run.wait_for_inbox(120)[0].vote(lab.owner, "approve")
 
-    _, remark = finding(run)["remarks"]
+    (remark,) = finding(run)["remarks"]
     ballots.append(APPROVE)
     run.steer("answer", "Answer again")
     reviewed = finding(run)

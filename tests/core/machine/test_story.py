@@ -259,6 +259,7 @@ SENTENCES = [
     ),
     (ev.ProposalJudged(1, 0.0, "p1", Judgement(False, "ida", "it was slow")), "p1: ida calls it bad: it was slow"),
     (ev.VoterAdded(1, 0.0, "p1", Seat("ida")), "ida joins the vote on p1"),
+    (ev.VotersAskedAgain(1, 0.0, "p1", ("critic",), "ida"), "ida asks critic again to review p1"),
     (ev.ChangeReferred(1, 0.0, "p1", "it breaks 1 case"), "p1 goes to a person: it breaks 1 case"),
     (ev.CallReferred(1, 0.0, "t1", "a spot check", True), "t1 goes to a person: a spot check"),
     (ev.RequestAnswered(1, 0.0, "r/s1", "study r~s1 has reopened"), "r/s1: study r~s1 has reopened"),

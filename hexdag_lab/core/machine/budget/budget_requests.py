@@ -17,7 +17,7 @@ from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.machine.execution.cleanup import to_clean_up
 from hexdag_lab.core.machine.execution.run_control import end_run, pause
 from hexdag_lab.core.machine.model_calls import estimates
-from hexdag_lab.core.machine.proposals import apply_proposal
+from hexdag_lab.core.machine.proposals import apply_proposal, missed_reviews
 from hexdag_lab.core.machine.proposals import proposals as proposal_rules
 from hexdag_lab.core.machine.state import RunState, declares_cost
 from hexdag_lab.core.machine.step import Step
@@ -28,7 +28,7 @@ from hexdag_lab.core.runs.run import RunStatus
 from hexdag_lab.core.votes.agent import LAB
 
 from .case_costs import increase_for_queue, lacks_money_to_begin
-from .limits import counts_dollars, describe_amount, wanted
+from .limits import counts_dollars, describe_amount, money_for_reviews, wanted
 
 ASKER = LAB  #: the proposer of such requests: the run itself
 _CALLS_COUNT = (
@@ -46,18 +46,24 @@ def watch(step: Step) -> None:
     if state.status is RunStatus.PAUSED and state.short is not None:
         if _fits(state, state.budget, step.at):
             apply_proposal.relieve(step, ASKER, "the remaining work fits into the budget")
+            missed_reviews.ask_unpaid_reviewers(step)
         elif to_clean_up(state) and not any(state.proposals[id_].raises is not None for id_ in state.open):
             end_run(step, ASKER, RunStatus.FAILED, "the budget was not raised")
         return
     if state.status is not RunStatus.RUNNING or not state.limited:
         return
-    is_short = step.exceeds_budget or bool(state.ledger.refused) or lacks_money_to_begin(state)
+    is_short = step.exceeds_budget or _has_refused_calls(state) or lacks_money_to_begin(state)
     lacks = _lacks(state, state.budget, step.at, is_short)
     if lacks.empty:
+        missed_reviews.ask_unpaid_reviewers(step)
         return
     pause(step, ASKER, lacks)
     if not any(state.proposals[id_].raises is not None for id_ in state.open):
         _ask(step, state.budget, lacks)
+
+
+def _has_refused_calls(state: RunState) -> bool:
+    return bool(state.ledger.refused or money_for_reviews(state))
 
 
 def _fits(state: RunState, limits: Budget, at: float) -> bool:
@@ -77,7 +83,7 @@ def _lacks(state: RunState, limits: Budget, at: float, short: bool) -> Budget:
     cost = lacks.cost
     if cost and state.queue is not None and limits.cost is not None:
         cost = _round_up(increase_for_queue(state, cost + estimates.money_for_remaining_items(state), limits.cost))
-    elif cost and state.ledger.refused:
+    elif cost and _has_refused_calls(state):
         cost = _round_up(cost + estimates.money_for_remaining_items(state))
     return Budget(seconds, cost, lacks.nodes)
 
@@ -99,6 +105,8 @@ def _ask(step: Step, limits: Budget, lacks: Budget) -> None:
         reason = f"{reason} The money is for today only; without it, the work goes on at midnight UTC."
     if state.ledger.refused:
         reason = f"{reason} {_explain_reservation(state)}"
+    if amount := money_for_reviews(state):
+        reason = f"{reason} An answer waits for its review, which may cost {dollars(amount)}."
     if lacks.cost and declares_cost(state.dag) and (state.ledger.refused or state.ledger.totals.cost):
         reason = f"{reason} {_CALLS_COUNT}"
     proposal = Proposal(

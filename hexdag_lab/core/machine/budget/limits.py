@@ -83,12 +83,20 @@ def purse(state: RunState) -> Purse | None:
 def wanted(state: RunState) -> Budget:
     """The money and nodes that the run will have used when all remaining nodes have run once."""
     cost = state.paid_of_budget + estimates.money_for_refused(state) + money_for_next_case(state)
+    cost += money_for_reviews(state)
     nodes = state.begun
     for name, rec in state.nodes.items():
         if rec.state not in SETTLED and name not in state.cleanups and not is_stage(state, name):
             cost += remaining_cost(state, state.dag.entries[name].spec, rec)
             nodes += not rec.started
     return Budget(None, cost, nodes)
+
+
+def money_for_reviews(state: RunState) -> Fraction:
+    """Return what the reviews of answers need that the budget has refused; 0 if there are none."""
+    ballots = (ballot for answer in state.open_answers() for ballot in answer.ballots)
+    amounts = [ballot.needed_money for ballot in ballots if ballot.needed_money is not None]
+    return sum(amounts, state.ledger.held) if amounts else Fraction(0)
 
 
 def plus_change(used: Budget, more: Fraction, nodes: int) -> Budget:

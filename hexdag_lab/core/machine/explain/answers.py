@@ -14,7 +14,7 @@ from hexdag_lab.core.dag.code.secrets import masked_code
 from hexdag_lab.core.dag.dag import Dag, Entry
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.machine.answers import computes, question_digest, why_words_are_stale
-from hexdag_lab.core.machine.proposals.answer_reviews import answer_in, approvers_of, review_of
+from hexdag_lab.core.machine.proposals.answer_reviews import answer_in, approvers_of, failed_reviewers, review_of
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.runs.inputs import names_no_input, shared_inputs, taken_by_parameter
@@ -129,6 +129,8 @@ def answer_notes(state: RunState, proposal: Proposal, viewer: str) -> list[str]:
         return []
     why = why_owner_decides(state, proposal, viewer)
     notes = [f"the owner decides, because {why}"] if why else []
+    if agents := failed_reviewers(state, proposal):
+        notes.append(f"to ask {safe_line(listed(agents))} again: hexdag-lab ask-again {proposal.id}, or p.ask_again()")
     answer, seat = proposed_answer(state, proposal), state.seats.get(viewer)
     if answer is not None and answer.is_hidden and seat is not None and seat.human:
         notes.append(f"read its .words and .result first, in run.proposal({proposal.id!r}).proposed_answer")

@@ -395,6 +395,8 @@ def _about_proposal(event: ev.AnyEvent) -> str:
             return f"{event.advice.by} advises on {event.proposal}: {event.advice.choice.value.replace('_', ' ')}"
         case ev.VoterAdded():
             return f"{event.seat.id} joins the vote on {event.proposal}"
+        case ev.VotersAskedAgain():
+            return f"{event.by} asks {_names(event.agents)} again to review {event.proposal}"
         case ev.ChangeReferred(why=""):
             return f"{event.proposal} no longer waits for a test"
         case ev.CallReferred() | ev.ChangeReferred():

@@ -255,6 +255,14 @@ def voter_added(state: RunState, event: ev.VoterAdded) -> RunState:
     return _with_proposal(state, event.proposal, electorate=_replace(electorate, seats=seats))
 
 
+def voters_asked_again(state: RunState, event: ev.VotersAskedAgain) -> RunState:
+    old = state.proposals[event.proposal]
+    assert old.electorate is not None
+    ballots = tuple(ballot for ballot in old.ballots if ballot.voter not in event.agents)
+    electorate = _replace(old.electorate, opened_at=event.at)
+    return _with_proposal(state, old.id, ballots=ballots, electorate=electorate, asked_again=old.asked_again + 1)
+
+
 def request_answered(state: RunState, event: ev.RequestAnswered) -> RunState:
     return _with_proposal(state, event.proposal, answer=event.answer)
 
@@ -336,6 +344,7 @@ PROPOSALS: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.BallotCast: ballot_cast,
     ev.AdviceGiven: advice_given,
     ev.VoterAdded: voter_added,
+    ev.VotersAskedAgain: voters_asked_again,
     ev.ToolPolicySet: tool_policy_set,
     ev.RulesChanged: rules_changed,
     ev.VoteHandedOver: vote_handed_over,

@@ -43,6 +43,7 @@ from hexdag_lab.core.runs.run import Tried
 from hexdag_lab.core.studies.terms import StudyExtension, StudyTerms
 from hexdag_lab.core.votes.agent import LAB, Role, Seat, how_to_join
 from hexdag_lab.core.votes.ballot import BY_DEFAULT, Ballot, Choice
+from hexdag_lab.core.votes.policies.for_answers import is_asked
 from hexdag_lab.core.votes.policies.people import deadline_of, opinion_of
 from hexdag_lab.core.votes.policy import Electorate, Verdict
 
@@ -814,6 +815,8 @@ def _record_absence(step: Step, message: ms.VoterAbsent) -> None:
     ):
         return
     ballot = Ballot(Choice.ABSENT, message.why, message.agent, step.at, "lab")
+    if proposal.is_answer:
+        ballot = replace(ballot, is_missed_review=True, needed_money=message.needed_money)
     step.emit(ev.BallotCast, proposal=message.proposal, ballot=ballot, overlaps=message.overlaps)
     suspend(step, message.agent, message.why)
     settle(step, message.proposal)
@@ -891,6 +894,8 @@ def _default_ballots(step: Step, proposal: Proposal, electorate: Electorate, at:
     if proposal.is_answer:
         proposal = replace(proposal, ballots=(*proposal.ballots, *default_ballots))
         default_ballots += answers.ballots_at_deadline(step.state, proposal, step.at)
+        asked_ids = {seat.id for seat in silent_seats if is_asked(seat)}  # others vote by hand, if at all
+        return [replace(ballot, is_missed_review=ballot.voter in asked_ids) for ballot in default_ballots]
     return default_ballots
 
 

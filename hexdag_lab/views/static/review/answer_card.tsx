@@ -1,4 +1,4 @@
-// The card of an agent's answer: its question, words and result, its whole code, its reviews, and three buttons.
+// The card of an agent's answer: its question, words and result, its whole code, its reviews, and its buttons.
 
 import type { ComponentChildren } from "preact";
 import { useContext, useMemo, useRef, useState } from "preact/hooks";
@@ -77,7 +77,7 @@ export function AnswerCard({ card, answer, deciding, open, children }: FormProps
       {isOpen && card.live && (
         <footer>
           <Buttons card={card} answer={answer} deciding={deciding} />
-          {!hasSeenEnd && (
+          {!hasSeenEnd && answer.code.length > 0 && (
             <p class="read-on">
               <Link act={() => end.current?.scrollIntoView({ block: "center" })}>↓ Read the rest of the code</Link>
             </p>
@@ -196,6 +196,7 @@ function Buttons({ card, answer, deciding }: FormProps) {
         value={deciding.reason}
         onInput={(event) => deciding.setReason(event.currentTarget.value)}
       />
+      {answer.may_ask_again && <AskAgain card={card} deciding={deciding} />}
       <AskForChanges deciding={deciding} />
       <Reject deciding={deciding} label="Reject and end the task" />
       <Approve card={card} deciding={deciding} />
@@ -203,6 +204,19 @@ function Buttons({ card, answer, deciding }: FormProps) {
     </>
   );
 }
+
+/** It has no text for a success, which would still stand there after the next failure. The card shows who is asked. */
+const AskAgain = ({ card, deciding: { busy, send } }: Pick<FormProps, "card" | "deciding">) => (
+  <button
+    type="button"
+    data-act="ask_again"
+    title="Ask the reviewer that has failed once more"
+    disabled={busy}
+    onClick={() => send({ act: "ask_again", proposal: card.id }, "")}
+  >
+    Ask again
+  </button>
+);
 
 const toneOf = ({ state, ballots }: CardData) =>
   state === "APPLIED" && ballots.some(({ choice }) => choice === "approve") ? "ok" : "dim";
