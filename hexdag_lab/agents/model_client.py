@@ -34,11 +34,13 @@ from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.runs.agent_calls import CallOutcome
 from hexdag_lab.worker.surroundings.notices import warn_user
 
+from .after_results import arranged_for
 from .answer_turns import AnswerTurn
 from .model_config import ContextFull, ConversationEnd, Endpoint, Mind, ModelQuestion, ModelTool, NoAnswer, ToolImage
 from .model_requests import LimitedModel, ModelAttempt, connected
 from .prompt_context import framed
 from .recordings import NotRecorded, TapeQuestion
+from .shown_pictures import ShownPicture
 
 _log = logging.getLogger(__name__)
 
@@ -100,7 +102,8 @@ async def converse(
         if attempt.endpoint not in models:
             models[attempt.endpoint] = await connections.enter_async_context(connected(attempt.endpoint, mind))
         model = LimitedModel(models[attempt.endpoint], attempt, partial(turn_key, question), cached=True)
-        response = await model_request(model, messages, model_request_parameters=parameters)
+        arranged = arranged_for(model.wrapped, messages)
+        response = await model_request(model, arranged, model_request_parameters=parameters)
         if response.finish_reason == "length":
             raise NoAnswer(CallOutcome.TRUNCATED, attempt.cut_off())
         return response
@@ -278,6 +281,9 @@ async def _tool_result(tools: Mapping[str, ModelTool], call: ToolCallPart) -> st
         return f"Error: {framed(error, tool.name)}"
     if isinstance(result, str):
         return result
-    return [
-        BinaryContent(each.data, media_type=each.media_type) if isinstance(each, ToolImage) else each for each in result
-    ]
+    return [await asyncio.to_thread(_scaled, each) if isinstance(each, ToolImage) else each for each in result]
+
+
+def _scaled(image: ToolImage) -> BinaryContent:
+    file = ShownPicture(image.data).file or image
+    return BinaryContent(file.data, media_type=file.media_type)

@@ -50,6 +50,11 @@ _ABOUT_TOOLS = re.compile(
     r"|--tool-call-parser|--jinja",  # vLLM and llama.cpp name the flag that they lack
     re.IGNORECASE,
 )
+_ABOUT_FILTER = re.compile(
+    r"content[ _](filter|management policy|policy)"  # Anthropic, Bedrock, Azure, LiteLLM
+    r"|violating our usage policy|data_inspection_failed|content exists risk",  # OpenAI, Alibaba, DeepSeek
+    re.IGNORECASE,
+)
 _STARRED_KEY = re.compile(r"[\w-]*\*{3,}[\w-]*")  # OpenAI shows both ends of a key that it refuses
 
 
@@ -116,6 +121,11 @@ def refuses_tools(error: Exception) -> bool:
     return isinstance(error, errors.ModelAPIError) and _ABOUT_TOOLS.search(words_of(error)) is not None
 
 
+def is_filtered(error: Exception) -> bool:
+    """Whether a provider's filter has stopped a request or its answer, and says so with an error."""
+    return status_of(error) == HTTPStatus.BAD_REQUEST and _ABOUT_FILTER.search(words_of(error)) is not None
+
+
 def may_have_been_billed(error: BaseException) -> bool:
     """Whether the model may have worked on a request whose answer was lost."""
     if isinstance(error, errors.ModelConnectionError):
@@ -128,6 +138,8 @@ def advice_after_refusal(error: Exception, *, has_settings: bool) -> str:
     words = words_of(error)
     if refuses_tools(error):
         return "choose a model that can call tools, or leave out tools="
+    if is_filtered(error):
+        return "it was stopped by a filter, so use another model"
     if status_of(error) == HTTPStatus.NOT_FOUND:
         return "check the name in model=, and url= if you have set it"
     if "budget_tokens" in words:  # Claude's thinking has to fit into the room of its answer

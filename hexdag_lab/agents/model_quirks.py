@@ -19,6 +19,7 @@ from pydantic_ai.settings import ModelSettings
 
 from hexdag_lab.model_calls.question import REJECTED, other_limit_field
 
+from .after_results import alternating
 from .compact_schema import compact
 from .model_config import Endpoint
 from .model_errors import refuses_tools, status_of, words_of
@@ -27,6 +28,10 @@ from .portable_schema import portable
 
 _TOO_COMPLEX = re.compile("too many (optional )?parameters|too complex|too many states|grammar is too large", re.I)
 _ABOUT_NAMES = re.compile(r"name\b.*\bmatch|array schema missing items")
+_ABOUT_ROLES = re.compile(
+    r"after role \W*tool|roles must alternate|system message must be at the beginning", re.IGNORECASE
+)
+_MISTRAL = re.compile(r"(mi[sx]|devs|magis|pix|minis|codes)tral", re.IGNORECASE)
 _STRICT_PROVIDERS = ("openai", "azure", "anthropic", "bedrock")
 _FENCED = re.compile(r"```(?:json)?\s*(\{.*\})\s*```", re.DOTALL)
 
@@ -42,6 +47,8 @@ class ServerQuirks(NamedTuple):
         refuses_tools: A small model may have no template for them.
         refuses_answer_tool: Gemini cannot force a call with a large schema, so that goes into the instructions.
         needs_portable_names: OpenAI and Anthropic take few characters in a name, also behind a gateway.
+        needs_alternation: Mistral, and many chat templates, take a user's message only after an answer.
+        ignores_tool_choice: Ollama does, and a server at `url=` may be one. Only hiding the tools stops their calls.
     """
 
     refuses_temperature: bool = False
@@ -51,11 +58,17 @@ class ServerQuirks(NamedTuple):
     refuses_tools: bool = False
     refuses_answer_tool: bool = False
     needs_portable_names: bool = False
+    needs_alternation: bool = False
+    ignores_tool_choice: bool = False
 
     @classmethod
     def foreseen(cls, model: Model, endpoint: Endpoint) -> ServerQuirks:
         """Return those that are known before the first request."""
-        return cls(needs_portable_names=endpoint.url is None and model.system in _STRICT_PROVIDERS)
+        return cls(
+            needs_portable_names=endpoint.url is None and model.system in _STRICT_PROVIDERS,
+            needs_alternation=_MISTRAL.search(endpoint.name) is not None,
+            ignores_tool_choice=endpoint.url is not None or model.system == "ollama",
+        )
 
     def after(self, error: Exception, endpoint: Endpoint, sent: dict[str, object]) -> ServerQuirks:
         """Return them with what an error shows about the body that was `sent`. What the user has chosen stays."""
@@ -63,10 +76,14 @@ class ServerQuirks(NamedTuple):
         needs_responses = "/responses" in said or "OpenAIResponsesModel" in said
         if refuses_tools(error) and not needs_responses:
             return self._replace(refuses_tools=True)
+        if _ABOUT_ROLES.search(said):  # llama.cpp says it with a 500
+            return self._replace(needs_alternation=True)
         if status_of(error) not in (*REJECTED, None):  # None: pydantic-ai has foreseen the refusal
             return self
         if needs_responses:
             return self._replace(needs_responses=True)
+        if sent.get("tool_choice") == "none" and "tool_choice" in said:
+            return self._replace(ignores_tool_choice=True)
         if _ABOUT_NAMES.search(said):
             return self._replace(needs_portable_names=True)
         if sent.get("temperature") == 0 and "temperature" in said.lower():
@@ -86,6 +103,8 @@ class ServerQuirks(NamedTuple):
     ) -> ModelResponse:
         """Send a request as the server takes it. Its answer has the usual names, so a recording plays without this."""
         model, settings, parameters = self.adapt(model, settings, parameters)
+        if self.needs_alternation:
+            messages = alternating(messages)
         if not self.needs_portable_names:
             return await model.request(messages, settings, parameters)
         new_names = portable_names(parameters)
@@ -100,6 +119,9 @@ class ServerQuirks(NamedTuple):
         settings = settings.copy()
         if self.refuses_temperature and settings.get("temperature") == 0:
             del settings["temperature"]
+        if self.ignores_tool_choice and settings.get("tool_choice") == "none":
+            del settings["tool_choice"]
+            parameters = replace(parameters, function_tools=[])
         if self.refuses_tools:
             parameters = replace(parameters, function_tools=[])
         if self.refuses_tools or self.refuses_answer_tool:

@@ -76,9 +76,10 @@ FIRST_WAIT = 0.25  #: seconds before the first retry; it doubles with each one
 LONGEST_WAIT = 20.0  #: seconds, unless the endpoint asks for more
 BEFORE_FALLBACK = 3.0  #: seconds for which a rate limit is waited out if there is another endpoint
 PART_TOKENS = 10  #: what a server adds around each part of a message, at most
-IMAGE_TOKENS = 5000  #: reserved for an image
+IMAGE_TOKENS = 5000  #: reserved for an image; see `shown_pictures.MAX_SIDE`
 CACHE_WRITE = Fraction(5, 4)  #: the price of a token that is written to a provider's cache, against a plain one
 MAX_RETRIES = 2  #: after an error of the server or a dropped connection, as in the SDKs
+FILTER_REASON = "hexdag_lab_filter_reason"  #: in the metadata of a filtered answer: the end of an error's message
 _VARIABLE = re.compile(r"\b[A-Z][A-Z0-9]*(?:_[A-Z0-9]+)+\b")
 _EXTRA = re.compile(r"pydantic-ai-slim\[[\w,-]+\]")
 _QUIRKS: dict[ModelServer, ServerQuirks] = {}
@@ -328,7 +329,7 @@ class ModelAttempt:
         status = model_errors.status_of(error)
         host, name = self.endpoint.host, self.endpoint.name
         code = f" (HTTP {status})" if status else ""
-        reason = self._reason(error, outcome)
+        reason = self.reason(error, outcome)
         if model_errors.is_context_full(error):
             text = f"the prompt is too long for {name} at {host}{code}"
             return ContextFull(CallOutcome.REFUSED, f"{text}{ContextFull.FIX}{reason}")
@@ -339,7 +340,7 @@ class ModelAttempt:
             return NoAnswer(outcome, f"the quota at {host} is used up{code}; check the account's credit{reason}")
         return NoAnswer(outcome, self._cause_and_fix(error, outcome, code) + reason)
 
-    def _reason(self, error: Exception, outcome: CallOutcome) -> str:
+    def reason(self, error: Exception, outcome: CallOutcome) -> str:
         """Return what the provider or pydantic-ai has said against a request, as the end of a message."""
         if model_errors.status_of(error) is None and outcome not in (CallOutcome.REFUSED, CallOutcome.SERVER_ERROR):
             return ""
@@ -403,12 +404,16 @@ class LimitedModel(WrapperModel):
         self._server = ModelServer(attempt.endpoint, wrapped.base_url)
         self._quirks = _QUIRKS.get(self._server) or ServerQuirks.foreseen(wrapped, attempt.endpoint)
         self._prompt_tokens = 0  # of the request that is under way, as far as they are known
+        self._may_call_tools = True  # in that request
 
     async def request(
         self, messages: list[ModelMessage], model_settings: ModelSettings | None, parameters: ModelRequestParameters
     ) -> ModelResponse:
-        """Return the answer. If it is cut off, ask once more with all the room that there is."""
+        """Return the answer. If it is cut off, ask once more with all the room that there is.
+
+        Of `model_settings`, only `tool_choice="none"` counts. The others come from the agent's options."""
         attempt = self._attempt
+        self._may_call_tools = (model_settings or {}).get("tool_choice") != "none"
         attempt.room = room = AnswerRoom(self._mind, attempt.question, self._server)
         response = await self._request_with_retries(messages, parameters)
         if not self._is_asked_again(response):
@@ -460,11 +465,12 @@ class LimitedModel(WrapperModel):
         """Return the seconds after which the same request may get an answer; None if it is not sent again."""
         attempt = self._attempt
         status = model_errors.status_of(error)
-        if status in REJECTED:
+        is_filtered = model_errors.is_filtered(error)
+        if status in REJECTED and not is_filtered:
             return None
         if not is_busy:
             has_failed = attempt.outcome_of(error) in (CallOutcome.SERVER_ERROR, CallOutcome.DOWN)
-            may_pass = has_failed or status == HTTPStatus.REQUEST_TIMEOUT
+            may_pass = has_failed or is_filtered or status == HTTPStatus.REQUEST_TIMEOUT
             if attempt.has_fallback or not may_pass or retries >= MAX_RETRIES:
                 return None
         wait = max(getattr(error, "retry_after", None) or 0.0, min(FIRST_WAIT * 2.0**retries, LONGEST_WAIT))
@@ -551,11 +557,20 @@ class LimitedModel(WrapperModel):
         settings |= ModelSettings(max_tokens=attempt.answer_tokens, timeout=attempt.seconds)
         if self._cached:
             settings.setdefault("cache", True)
+        if not self._may_call_tools:
+            settings["tool_choice"] = "none"
         if attempt.question.purpose == "propose":
             parameters = with_portable_form(parameters, self._endpoint)
         quirks = self._quirks._replace(refuses_tools=False) if self._needs_tools(parameters) else self._quirks
-        with attempt.listening():
-            response = await quirks.request(self.wrapped, messages, settings, parameters)
+        try:
+            with attempt.listening():
+                response = await quirks.request(self.wrapped, messages, settings, parameters)
+        except errors.ModelHTTPError as error:
+            if attempt.question.purpose != "run" or not model_errors.is_filtered(error):
+                raise
+            # Most filters say so in an answer. As one, this is journaled, and the task's model is told of it.
+            reason = attempt.reason(error, CallOutcome.REFUSED)
+            response = ModelResponse([], finish_reason="content_filter", metadata={FILTER_REASON: reason})
         response = with_answer_as_call(response, parameters)
         # Whether a rehearsal would be cut off here too depends on which of its tasks has run first.
         if mind.record is not None and not self._is_asked_again(response):

@@ -15,10 +15,10 @@ from typing import Any, NamedTuple
 from hexdag_lab.serialization.picture import Picture
 from hexdag_lab.serialization.preview_pictures import in_8_bits
 
-# The limits are Anthropic's, which are the lowest: https://platform.claude.com/docs/en/build-with-claude/vision
-MAX_BYTES = 3_750_000  #: 5 MB as base64
-MAX_SIDE = 8000  #: pixels
-SCALED_SIDE = 2000  #: pixels of a picture that is over a limit; providers scale larger ones down themselves
+MAX_BYTES = 3_750_000  #: 5 MB as base64: https://platform.claude.com/docs/en/build-with-claude/vision
+#: Pixels. OpenAI scales nothing down, and bills each patch: https://developers.openai.com/api/docs/guides/images-vision
+#: A square of this size stays within the 5,000 tokens that a request reserves for a picture.
+MAX_SIDE = 1920
 ID_LENGTH = 12  #: hexadecimal digits
 #: what providers take, by Pillow's names. Cameras write MPO, which is JPEG with further frames
 _FORMATS = {"PNG": "PNG", "JPEG": "JPEG", "MPO": "JPEG", "GIF": "GIF", "WEBP": "WEBP"}
@@ -80,18 +80,18 @@ def _make_file(source: Any) -> PictureFile:
     file_format = _FORMATS.get(image.format or "", "PNG")  # the content decides, since a media type may be wrong
     media_type = f"image/{file_format.lower()}"
     is_accepted = image.format == file_format and not getattr(image, "is_animated", False)
-    data = source if is_file and is_accepted else _encode(image, file_format)
-    side = SCALED_SIDE
-    while len(data) > MAX_BYTES or max(image.size) > MAX_SIDE:
-        image = in_8_bits(image).copy()
-        image.thumbnail((side, side))
-        data = _encode(image, file_format)
-        side //= 2
+    side = min(max(image.size), MAX_SIDE)
+    data = source if is_file and is_accepted and side == max(image.size) else _encode(image, file_format, side)
+    while len(data) > MAX_BYTES:
+        side = side * 3 // 4
+        data = _encode(image, file_format, side)
     return PictureFile(data, media_type)
 
 
-def _encode(image: Any, file_format: str) -> bytes:
+def _encode(image: Any, file_format: str, side: int) -> bytes:
+    scaled = in_8_bits(image).copy()
+    scaled.thumbnail((side, side))
     file = BytesIO()
     # EXIF says which way up a photo is.
-    in_8_bits(image).save(file, format=file_format, quality=90, exif=image.info.get("exif", b""))
+    scaled.save(file, format=file_format, quality=90, exif=image.info.get("exif", b""))
     return file.getvalue()

@@ -131,15 +131,36 @@ def test_of_500_pictures_eight_are_sent_and_the_model_is_told_of_the_others(lab,
     assert "at most 8 pictures: 492 pictures" in str(endpoint.asked[-1].body)
 
 
-def test_the_ninth_picture_of_a_conversation_takes_the_place_of_the_first(lab, serve):
-    @hx.tool(read_only=True)
-    def chart(shade: int) -> object:
-        return image(shade)
+@hx.tool(read_only=True)
+def shaded(shade: int) -> object:
+    return image(shade)
 
-    endpoint = serve(in_turn(*(ToolCall("chart", {"shade": shade}) for shade in range(9)), "Seen."))
-    started(lab, researcher(endpoint, [chart])).wait(60)
-    assert shades_in(endpoint.asked[-1]) == list(range(1, 9))
-    assert "at most 8 pictures: 1 picture" in str(endpoint.asked[-1].body)
+
+def drawing(count):
+    return in_turn(*(ToolCall("shaded", {"shade": shade}) for shade in range(count)), "Seen.")
+
+
+def test_the_21st_picture_of_a_conversation_leaves_the_latest_eight(lab, serve):
+    endpoint = serve(drawing(22))
+    started(lab, researcher(endpoint, [shaded])).wait(60)
+    assert [len(shades_in(request)) for request in endpoint.asked] == [*range(21), 8, 9]
+    assert shades_in(endpoint.asked[-1]) == list(range(13, 22))
+    assert "newer pictures need the room: 1 picture" in str(endpoint.asked[-1].body)
+
+
+def test_a_server_that_takes_only_eight_pictures_gets_the_latest_eight(lab, serve):
+    answers = drawing(10)
+    endpoint = serve(lambda prompt: Misbehaviour(status=400) if shades_in(endpoint.asked[-1])[8:] else answers(prompt))
+    started(lab, researcher(endpoint, [shaded])).wait(60)
+    assert [shades_in(request) for request in endpoint.asked[-2:]] == [list(range(1, 9)), list(range(2, 10))]
+
+
+@pytest.mark.parametrize(
+    ("size", "sent"), [((4000, 3000), (1920, 1440)), ((100, 3840), (50, 1920)), ((1920, 1080), (1920, 1080))]
+)
+@pytest.mark.parametrize("kind", [hx.Picture, opened])
+def test_a_large_picture_is_scaled_down_with_its_proportions(kind, size, sent):
+    assert opened(ShownPicture.of(kind(encoded(image(size=size)))).file.data).size == sent
 
 
 @pytest.mark.filterwarnings("ignore:.*gets only a part of it")

@@ -64,12 +64,12 @@ def test_a_conversation_goes_on_after_a_cut_in_what_the_model_has_thought_about(
     assert provider.asked[-1].text.count("This result was shortened") == 2
 
 
-def test_the_latest_eight_pictures_of_tools_are_sent(lab, model):
+def test_the_pictures_of_tools_are_sent(lab, model):
     calls = [Say(calls=[("charts", {"first": first})]) for first in (0, 10)]
     with StrictProvider(in_order(*calls, Say(calls=[("fetch", {"size": 1})]), Say("Done."))) as provider:
         assert started(lab, analyst(model, tools=[fetch, charts])).wait(120)["order"] == "Done."
     assert provider.refusals == []
-    assert [pictures_in(asked) for asked in provider.asked] == [0, 5, 8, 8]
+    assert [pictures_in(asked) for asked in provider.asked] == [0, 5, 10, 10]
 
 
 @pytest.mark.parametrize("does", ["", "Looks"], ids=["one question", "conversation"])

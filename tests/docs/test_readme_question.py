@@ -1,4 +1,4 @@
-"""The README's question runs as it is printed, with OpenAI's own SDK."""
+"""The README's question runs as it is printed, with OpenAI's own SDK, against a server that refuses what OpenAI does."""
 
 import pytest
 
@@ -13,8 +13,9 @@ CODE = "def differences(wines):\n    return wines.groupby('target').size().tolis
 
 def test_it_gets_a_reviewed_answer_which_a_restart_does_not_pay_for_again(tmp_path):
     cells = [ANALYSTS, QUESTION, "print(differences.result(), differences.explanation())", "lab.close()"]
-    script = in_order(Say(calls=[("python", {"code": CODE})]), Say("They differ in number."), Say(APPROVE))
+    script = in_order(Say(calls=[("run_python", {"code": CODE})]), Say("They differ in number."), Say(APPROVE))
     with StrictProvider(script) as provider:
         sessions = [printed_by(cells, tmp_path) for _ in range(2)]
     assert all("[59, 71, 48] They differ in number." in printed for printed in sessions)
     assert [asked.status for asked in provider.asked] == [200] * 3
+    assert list(provider.asked[0].tools) == ["run_python"]  # OpenAI refuses the name "python"

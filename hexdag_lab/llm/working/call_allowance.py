@@ -6,7 +6,7 @@ from .note_reader import NoteReader
 
 
 class CallsLeft:
-    """The agent's `calls=`. With `ends_in_words`, the last of those has no tools.
+    """The agent's `calls=`. With `ends_in_words`, the last of those can use no tool.
 
     Attributes:
         made: The calls so far, also those that were replayed.
@@ -25,7 +25,7 @@ class CallsLeft:
 
     @property
     def must_reply(self) -> bool:
-        """Whether the next call gets no tools."""
+        """Whether the next call can use no tool."""
         return self._ends_in_words and self.left == 1
 
     def renew(self) -> None:

@@ -14,6 +14,7 @@ from pydantic_ai.messages import ModelMessage, ModelRequest, ModelResponse, User
 from pydantic_ai.models import ModelRequestParameters
 
 from hexdag_lab.agents.model_config import NoAnswer
+from hexdag_lab.agents.model_requests import FILTER_REASON
 from hexdag_lab.core.base.wording import counted
 from hexdag_lab.core.runs.agent_calls import CallOutcome
 
@@ -59,7 +60,8 @@ class EmptyAnswers:
         self._count += 1
         if self._count > self._retries:
             text = f"{model} gave no result in {counted(self._count, 'answer')}, and the last was {fault}"
-            raise NoAnswer(CallOutcome.MALFORMED, f"{text}; {_FIXES[fault]}")
+            reason = (response.metadata or {}).get(FILTER_REASON, "")
+            raise NoAnswer(CallOutcome.MALFORMED, f"{text}; {_FIXES[fault]}{reason}")
         is_asked_again = not response.text or parameters.output_mode != "text"
         if is_asked_again and fault != FILTERED:  # stored tasks and recordings have these answers as they are
             return response

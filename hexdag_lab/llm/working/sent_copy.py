@@ -31,7 +31,8 @@ from hexdag_lab.worker.surroundings.notices import warn_user
 from .empty_answers import is_empty_answer
 from .tool_results import ResultFacts
 
-MAX_PICTURES = 8  #: in one request
+MAX_PICTURES = 8  #: of one result. So many of the latest always stay in a request; Mistral takes no more
+MAX_IN_REQUEST = 20  #: pictures; Anthropic has stricter rules for more
 PICTURE_SIZE = 6000  #: characters that take about as many tokens as a picture
 MIN_ROOM = 400  #: characters that stay of a result; both ends of its frame are among them
 MIN_SHARE = 8  #: one cut leaves at least an eighth of what can be cut, even if the rest is most of the request
@@ -58,8 +59,13 @@ class _Passage(NamedTuple):
         return self.part.tool_name if isinstance(self.part, ToolReturnPart) else "the inputs of a node"
 
     @property
+    def picture_count(self) -> int:
+        """How many of its pictures may be sent."""
+        return min(len(self.facts.pictures), MAX_PICTURES)
+
+    @property
     def size(self) -> int:
-        return len(self.text) + PICTURE_SIZE * min(len(self.facts.pictures), MAX_PICTURES)
+        return len(self.text) + PICTURE_SIZE * self.picture_count
 
 
 class SentCopy:
@@ -72,11 +78,11 @@ class SentCopy:
     def __init__(self, pictures: Sequence[ShownPicture]) -> None:
         self._prompt = ResultFacts(tuple(pictures))
         self._rooms: dict[str, int] = {}  # by the text of a result, so a page that is fetched again has its cut
-        self._blind: set[Endpoint] = set()  # those that refuse images
+        self._picture_limits: dict[Endpoint, int] = {}  # of those that have refused more in one request
         self.has_changed_history = False
 
     async def send(self, messages: list[ModelMessage], attempt: ModelAttempt, send: SendRequest) -> ModelResponse:
-        """Send the copy of a conversation, and once more without its pictures if the server refuses those."""
+        """Send the copy of a conversation, and again with fewer pictures, or none, if the server refuses those."""
         if any(map(is_empty_answer, messages)):
             # OpenAI refuses thoughts that nothing follows.
             messages = list(map(_without_lone_thoughts, messages))
@@ -85,20 +91,21 @@ class SentCopy:
         has_pictures = any(passage.facts.pictures for passage in passages)
         if not has_pictures and not self._rooms:
             return await send(messages)
-        if not has_pictures or endpoint in self._blind:
-            return await send(self._copy(messages, passages, takes_images=False))
-        copy = await asyncio.to_thread(self._copy, messages, passages, takes_images=True)  # it decodes them
-        try:
-            return await send(copy)
-        except Exception as error:
-            if not _has_images(copy) or not _may_refuse_images(error, attempt):
-                raise
-        response = await send(self._copy(messages, passages, takes_images=False))
-        self._blind.add(endpoint)  # only an answer shows that the images were the cause
-        warn_user(
-            f"{endpoint.name} at {endpoint.host} refuses a request with images, so it has worked without seeing them; "
-            "use a model that takes images"
-        )
+        limit = known_limit = self._picture_limits.get(endpoint, MAX_IN_REQUEST)
+        while True:
+            copy = await asyncio.to_thread(self._copy, messages, passages, limit)  # it decodes the pictures
+            try:
+                response = await send(copy)
+                break
+            except Exception as error:
+                image_count = _count_images(copy)
+                if not image_count or not _may_refuse_images(error, attempt):
+                    raise
+                limit = MAX_PICTURES if image_count > MAX_PICTURES else 0
+        self._picture_limits[endpoint] = limit  # only an answer shows that the images were the cause
+        if known_limit and not limit:
+            problem = f"{endpoint.name} at {endpoint.host} refuses a request with images"
+            warn_user(f"{problem}, so it has worked without seeing them; use a model that takes images")
         return response
 
     def halve(self, messages: list[ModelMessage]) -> bool:
@@ -147,29 +154,22 @@ class SentCopy:
                     passages.append(_Passage((number, position), part, self._prompt))
         return passages
 
-    def _copy(
-        self, messages: list[ModelMessage], passages: list[_Passage], *, takes_images: bool
-    ) -> list[ModelMessage]:
-        copy, free_places = list(messages), MAX_PICTURES
+    def _copy(self, messages: list[ModelMessage], passages: list[_Passage], limit: int) -> list[ModelMessage]:
+        copy, free_places = list(messages), _places_for_pictures(passages, limit)
         for passage in reversed(passages):  # the model has seen the older pictures, and has just asked for the latest
             room = self._room(passage)
             if room == passage.size and not passage.facts.pictures:
                 continue
-            wanted = min(len(passage.facts.pictures), MAX_PICTURES)
+            wanted = passage.picture_count
             if room < passage.size:  # a long text leaves half of the room to its pictures
                 wanted = min(wanted, (room - min(len(passage.text), room // 2)) // PICTURE_SIZE)
-            most = min(wanted, free_places) if takes_images else 0
+            most = min(wanted, free_places)
             images, broken = _images(passage.facts.pictures, most)
-            free_places -= len(images)
+            free_places -= most
             lines = [_cut(passage.text, room - wanted * PICTURE_SIZE)]
-            lines += _picture_notes(passage, len(images), broken, is_cut=room < passage.size, takes_images=takes_images)
+            lines += _picture_notes(passage, len(images), broken, is_cut=room < passage.size, takes_images=limit > 0)
             text = "\n".join(lines)
-            if images and passage.facts.stays_text:
-                # Beside an image, pydantic-ai sends OpenAI a tool's text as a JSON list, with escapes for each line.
-                _put(copy, passage, text)
-                _attach(copy, passage, images, position=len(messages[passage.place[0]].parts))
-            else:
-                _put(copy, passage, [text, *images] if images else text)
+            _put(copy, passage, [text, *images] if images else text)
             is_answered = passage.place[0] < len(messages) - 1
             if is_answered and (room < passage.size or most < wanted):
                 self.has_changed_history = True
@@ -186,15 +186,6 @@ def _put(messages: list[ModelMessage], passage: _Passage, content: str | list[st
     assert isinstance(message, ModelRequest)
     parts = list(message.parts)
     parts[position] = replace(passage.part, content=content)
-    messages[number] = replace(message, parts=parts)
-
-
-def _attach(messages: list[ModelMessage], passage: _Passage, images: list[BinaryContent], position: int) -> None:
-    number = passage.place[0]
-    message = messages[number]
-    assert isinstance(message, ModelRequest)
-    parts = list(message.parts)
-    parts.insert(position, UserPromptPart([f"From {passage.source}:", *images]))
     messages[number] = replace(message, parts=parts)
 
 
@@ -233,6 +224,19 @@ def _cut(text: str, room: int) -> str:
 # -- pictures
 
 
+def _places_for_pictures(passages: list[_Passage], limit: int) -> int:
+    """Return how many of the latest pictures are sent.
+
+    To drop an old picture changes the request's beginning, which the provider has cached. So many are dropped at once.
+    """
+    places = 0
+    for passage in passages:
+        places += passage.picture_count
+        if places > limit:
+            places = min(MAX_PICTURES, limit)
+    return places
+
+
 def _images(pictures: Sequence[ShownPicture], most: int) -> tuple[list[BinaryContent], list[str]]:
     """Return the first `most` pictures that can be sent, and the ids of the broken ones before those."""
     images: list[BinaryContent] = []
@@ -258,19 +262,20 @@ def _picture_notes(passage: _Passage, shown: int, broken: list[str], *, is_cut: 
         warn_user(f"a picture from {source} cannot be read, so the model has not seen it; check that Pillow opens it")
     if not (missing := count - shown - len(broken)):
         return notes
-    reason = f"a request has at most {MAX_PICTURES} pictures"
+    reason = "newer pictures need the room"
     if not takes_images:
         reason = "your server refuses images"
     elif is_cut:
         reason = "the conversation is too long for your context"
     elif count > MAX_PICTURES:
+        reason = f"a result has at most {MAX_PICTURES} pictures"
         warn_user(f"the model sees at most {MAX_PICTURES} of the {count} pictures from {source}; give it fewer at once")
     return [*notes, f"Not shown, because {reason}: {counted(missing, 'picture')}. Do not guess what they show."]
 
 
-def _has_images(messages: list[ModelMessage]) -> bool:
+def _count_images(messages: list[ModelMessage]) -> int:
     contents = (getattr(part, "content", None) for message in messages for part in message.parts)
-    return any(isinstance(content, list) and isinstance(content[-1], BinaryContent) for content in contents if content)
+    return sum(isinstance(item, BinaryContent) for content in contents if isinstance(content, list) for item in content)
 
 
 def _may_refuse_images(error: Exception, attempt: ModelAttempt) -> bool:

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from contextlib import AsyncExitStack
-from dataclasses import replace
 from functools import partial
 
 from pydantic_ai.messages import ModelMessage, ModelResponse, UserPromptPart
 from pydantic_ai.models import Model, ModelRequestParameters
 from pydantic_ai.settings import ModelSettings
 
+from hexdag_lab.agents.after_results import arranged_for
 from hexdag_lab.agents.model_client import first_answer, turn_key
 from hexdag_lab.agents.model_config import ContextFull, Endpoint, Mind, ModelQuestion, NoAnswer
 from hexdag_lab.agents.model_requests import LimitedModel, ModelAttempt, connected
@@ -102,10 +102,8 @@ class TaskModel(Model):
         if endpoint not in self._models:
             self._models[endpoint] = await self._connections.enter_async_context(connected(endpoint, self._mind))
         wrapped = self._models[endpoint]
-        offered = parameters
-        if must_reply:
-            offered = replace(parameters, function_tools=[])
-            self._sent_copy.has_changed_history = True
+        # The tools stay in the request: a provider's cache, and Claude's earlier thinking, begin with them.
+        settings = ModelSettings(tool_choice="none") if must_reply else None
 
         def prepare(history: list[ModelMessage]) -> list[ModelMessage]:
             return wrapped.prepare_messages(Model.prepare_messages(self, history, parameters))
@@ -116,8 +114,10 @@ class TaskModel(Model):
         async def send(copy: list[ModelMessage]) -> ModelResponse:
             is_changed = self._sent_copy.has_changed_history
             model = self._with_limits(without_stale_thinking(wrapped) if is_changed else wrapped, attempt, conversation)
-            prepared = conversation if copy is explained else prepare(copy)  # an empty answer always makes a copy
-            return await model.request(prepared, None, offered)
+            arranged = arranged_for(wrapped, copy)
+            is_plain = copy is explained and arranged == copy  # an empty answer always makes a copy
+            prepared = conversation if is_plain else prepare(arranged)
+            return await model.request(prepared, settings, parameters)
 
         response = await self._sent_copy.send(explained, attempt, send)
         if response.finish_reason == "length":

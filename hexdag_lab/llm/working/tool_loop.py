@@ -23,6 +23,7 @@ from pydantic_ai import (
 )
 from pydantic_ai.messages import ModelMessage, ModelRequest, UserPromptPart
 
+from hexdag_lab.agents.after_results import Reminder
 from hexdag_lab.agents.model_config import Mind, ModelQuestion, NoAnswer
 from hexdag_lab.core.runs.agent_calls import CallOutcome
 
@@ -36,7 +37,7 @@ ANSWER_AGAIN = "Now answer again, with the whole result."
 
 
 class Supervisor(Protocol):
-    """Decides when a conversation is over. With one, the model's last allowed call has no tools."""
+    """Decides when a conversation is over. With one, the model can use no tool in its last allowed call."""
 
     lab_tools: frozenset[str]  #: the tools that the lab has added. Whatever they raise is a fault of the machine
 
@@ -99,10 +100,12 @@ async def _converse(
             node = run.next_node
             while not agent.is_end_node(node):
                 if agent.is_model_request_node(node):
-                    texts = [notes_text(notes)] if (notes := reader.look()) else []
+                    parts = list(node.request.parts)
+                    if notes := reader.look():
+                        parts.append(UserPromptPart(notes_text(notes)))
                     if supervisor is not None and allowance.must_reply:
-                        texts.append(supervisor.last_call_text())
-                    node.request.parts = [*node.request.parts, *map(UserPromptPart, texts)]
+                        parts.append(Reminder(supervisor.last_call_text()))
+                    node.request.parts = parts
                 if agent.is_call_tools_node(node):
                     node = await _call_tools(run, node, answers)
                 else:

@@ -19,7 +19,6 @@ class ResultFacts:
 
     pictures: tuple[ShownPicture, ...] = ()
     is_read_only: bool = False
-    stays_text: bool = False  #: its pictures follow in a message of their own
 
 
 @dataclass(frozen=True)
@@ -40,7 +39,7 @@ def result_for_model(tool: str, result: Any, mind: Mind, *, is_read_only: bool =
         ContextFull: If the result is too large for any model.
     """
     if isinstance(result, LabResult):
-        return ToolReturn(result.text, metadata=ResultFacts(result.pictures, is_read_only, stays_text=True))
+        return ToolReturn(result.text, metadata=ResultFacts(result.pictures, is_read_only))
     try:
         whole = WholeInputs({tool: result}, reader=mind)
     except ContextFull as error:
