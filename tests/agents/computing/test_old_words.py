@@ -65,7 +65,8 @@ def test_the_same_rows_in_another_order_keep_the_words_of_an_answer_and_its_foll
         analyst = add_analyst(lab, serve, python(SHUFFLED), WORDS, counted, "Many.")
         run = lab.start(hx.Dag.of(question(), count), inputs={"sales": sales_of(*range(rows))})
         first_order = run.wait(120)["answer"].units.tolist()
-        run.rerun(["answer", "count"])
+        run.rerun("answer").wait(120)
+        run.rerun("count").wait(120)
         assert run.wait(120)["answer"].units.tolist() != first_order
         assert (explained(run), explained(run, "count"), len(analyst.asked)) == ((WORDS, ""), ("Many.", ""), 4)
 
