@@ -215,7 +215,7 @@ class _Attempt:
             # `prepare_code` executes code that was proposed as text, which may already read files and call models.
             with (
                 imports,
-                Watch(task, send, own_process=services.threads is not None) as file_watch,
+                services.watch or Watch(task, send, own_process=services.threads is not None) as file_watch,
                 recording_loading(self._calls, services),
             ):
                 loaded, params, classes = prepare_code(loaded, task, services)
@@ -695,7 +695,8 @@ def _deliver_result(
 
     is_stored_by_default = task.durable is None and services.keep is not None  # `keep` writes to the blob store
     # A node with side effects must not run again if its worker dies, so its result cannot wait to be stored.
-    is_stored_first = task.durable or (is_stored_by_default and task.effects)
+    # Nor can that of an answer: only its digest tells whether the words and the results below still fit.
+    is_stored_first = task.durable or (is_stored_by_default and (task.effects or task.computation is not None))
     if listing is not None:  # a poll reports the list of its cases instead of its value
         report(listing)
     elif value.size <= values.INLINE:

@@ -15,6 +15,7 @@ from hexdag_lab.model_calls.recorder import Recorder
 from hexdag_lab.serialization.original import Original, UncopiedValue, original
 from hexdag_lab.worker.results.recent import Recent
 
+from .files.watch import Watch
 from .process.running_actions import RunningActions
 from .process.slots import SlotClaim
 from .process.thread_limits import ThreadLimits
@@ -54,6 +55,7 @@ class WorkerServices(NamedTuple):
     seat: SlotClaim | None = None
     withdrawal: Withdrawal | None = None
     broker: Recorder | None = None
+    watch: Watch | None = None  #: of the files of this one attempt, if that needs another than the usual
     is_outdated: Callable[[], bool] = lambda: False  #: whether the settings of its process have changed under it
     is_paused: Callable[[], bool] = lambda: False  #: whether its pool gives it no tasks now, as for lack of memory
     actions: RunningActions | None = None  #: None if this process cannot leave before its lab

@@ -38,12 +38,14 @@ class Files:
         folder: The attempt's working directory.
         host: The machine that has the files.
         home: The lab's folder at that time. If it is elsewhere now, the project was moved.
+        ran_at: When an answer has read what cannot be watched, such as the clock, in unix seconds; else 0.
     """
 
     stamps: tuple[Stamp, ...] = ()
     folder: str = ""
     host: str = ""
     home: str = ""
+    ran_at: float = 0.0
 
     @property
     def paths(self) -> tuple[str, ...]:
@@ -52,6 +54,8 @@ class Files:
 
 
 NO_FILES = Files()
+FileMarks = tuple[tuple[str, int, int, str], ...]
+"""How the files of some results have changed. Each has a node, the fence and version of its result, and the change."""
 
 
 class LabLocation(NamedTuple):

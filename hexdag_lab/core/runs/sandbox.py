@@ -7,7 +7,7 @@ import re
 import shlex
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import asdict, replace
-from typing import Any, NamedTuple, Protocol
+from typing import Any, Literal, NamedTuple, Protocol
 
 from hexdag_lab.core.base.codec import record
 from hexdag_lab.core.base.errors import SchemaError
@@ -329,6 +329,9 @@ class ScoreComparison(NamedTuple):
     unanswered: tuple[int, int] = (0, 0)
 
 
+AgentCode = Literal["try", "answer"]
+
+
 class Confined(NamedTuple):
     """How an attempt of a study runs: in a process of its own, from which only bytes come back.
 
@@ -348,6 +351,7 @@ class Confined(NamedTuple):
     first_fold  when a file's predictions leave out the other folds
     planned    the graph that its node saw in the run, and the decisions that it got there
     is_silent  nothing that it prints or draws is kept, because it has the rows of the holdout
+    agent_code  what it runs for an agent that computes; None in a study
     """
 
     study: str
@@ -368,3 +372,4 @@ class Confined(NamedTuple):
     first_fold: FirstFoldRule | None = None
     planned: PlannerPast | None = None
     is_silent: bool = False
+    agent_code: AgentCode | None = None

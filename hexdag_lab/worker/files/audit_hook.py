@@ -134,9 +134,7 @@ class Accesses:
         self.read.setdefault((whole, "matches"), "")
 
     def _connect(self, _: FrameType, database: Any) -> None:
-        name = os.fsdecode(database)
-        name = unquote(urlsplit(name).path) if name.startswith("file:") else name
-        if name not in ("", ":memory:"):
+        if name := database_file(database):
             self._reads(_absolute(name), "database")
 
     def _write(self, _: FrameType, path: Any, *rest: Any) -> None:
@@ -262,6 +260,13 @@ def _of_this_thread(caller: FrameType) -> list[Accesses]:
 
 def package_of_frame(frame: FrameType) -> str:
     return str(frame.f_globals.get("__name__")).partition(".")[0]
+
+
+def database_file(database: Any) -> str:
+    """Return the path in an argument of `sqlite3.connect`; empty for a database in memory."""
+    name = os.fsdecode(database)
+    name = unquote(urlsplit(name).path) if name.startswith("file:") else name
+    return "" if name == ":memory:" else name
 
 
 def _absolute(path: Any) -> str:

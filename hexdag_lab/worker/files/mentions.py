@@ -6,7 +6,10 @@ existing file counts as a read of it.
 
 from __future__ import annotations
 
+import ast
+import os
 import re
+import sys
 from collections.abc import Iterable, Mapping
 from pathlib import PurePath
 from types import FunctionType, ModuleType
@@ -33,6 +36,10 @@ _WRITES = re.compile(
     re.MULTILINE,
 )
 _CHANGES_ROWS = re.compile(r"\s*(insert|update|delete|create|drop|alter|replace)\s", re.IGNORECASE)
+#: Packages in which only the functions of `_NATIVE_READER` open a file unobserved.
+_KNOWN_PACKAGES = {"matplotlib", "numpy", "pandas", "polars", "scipy", "seaborn", "sklearn", "statsmodels"}
+_KNOWN_PACKAGES |= sys.stdlib_module_names - {"concurrent", "ctypes", "importlib", "multiprocessing", "subprocess"}
+_NATIVE_READER = re.compile(r"(read|scan)_.*|sql|execute|collect|to_table|HDFStore|system|popen")
 _TOKEN = re.compile(r"""'([^'\n]+)'|"([^"\n]+)"|([^\s'"<>|;=(),]+)""")
 
 
@@ -66,6 +73,50 @@ def mentions_of(fn: Any, arguments: Mapping[str, Any]) -> Mentions:
     given = [value for value in arguments.values() if mentions.reads or isinstance(value, PurePath)]
     opens = _is_searched if mentions.native else lambda value: False
     return _with_values(mentions, reachable(given, opens=opens, most=MOST_VALUES)) if given else mentions
+
+
+def mentions_of_source(source: str, inputs: Mapping[str, Any]) -> Mentions:
+    """Return what the text of an agent's code mentions, when it is called with these inputs."""
+    tree = ast.parse(source)
+    packages = _imported_packages(tree)
+    names = {name for node in ast.walk(tree) if (name := _name_in(node))}
+    own_names = "\n".join(names - packages)
+    native = bool(_NATIVE.search("\n".join(names | packages)) or packages - _KNOWN_PACKAGES)
+    mentions = Mentions(
+        native=native,
+        reads=native or bool(_READS.search(own_names)),
+        opens=bool(_OPENS.search(own_names)),
+        tests=bool(_TESTS.search(own_names)),
+        writes=bool(_WRITES.search(own_names)),  # without packages, or each change would be the work of DuckDB
+    )
+    if not (mentions.reads or mentions.tests):
+        return mentions
+    constants = [node.value for node in ast.walk(tree) if isinstance(node, ast.Constant)]
+    return _with_values(mentions, reachable([*constants, *inputs.values()], opens=_is_searched, most=MOST_VALUES))
+
+
+def names_all_its_files(source: str) -> bool:
+    """Whether some code spells out each file that it may read unobserved, as in `pl.read_csv("data/a.csv")`."""
+    tree = ast.parse(source)
+    readers = {node for node in ast.walk(tree) if _NATIVE_READER.fullmatch(_name_in(node))}
+    for node in ast.walk(tree):
+        match node:
+            case ast.Call(reader, [ast.Constant(str(path)), *_]) if os.path.isfile(path):
+                readers.discard(reader)
+    return not readers and _imported_packages(tree) <= _KNOWN_PACKAGES
+
+
+def _name_in(node: ast.AST) -> str:
+    match node:
+        case ast.Name(name) | ast.Attribute(_, name) | ast.alias(name):
+            return name
+    return ""
+
+
+def _imported_packages(tree: ast.AST) -> set[str]:
+    modules = [alias.name for node in ast.walk(tree) if isinstance(node, ast.Import) for alias in node.names]
+    modules += [node.module or "" for node in ast.walk(tree) if isinstance(node, ast.ImportFrom)]
+    return set(map(package_of, modules))
 
 
 _known: WeakKeyDictionary[FunctionType, Mentions] = WeakKeyDictionary()

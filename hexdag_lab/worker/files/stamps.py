@@ -1,6 +1,7 @@
 """Takes the stamp of a file, folder or pattern, and compares it with the disk later.
 
-A comparison costs one `stat` for each file. A file is only read if its `stat` differs, and then once in each process.
+A comparison costs a `stat` for each file and each log that it may have. A file is only read if its `stat` differs, and
+then once in each process.
 """
 
 from __future__ import annotations
@@ -9,19 +10,22 @@ import errno
 import glob
 import os
 import re
+import subprocess
 import sys
 import time
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from functools import cache, lru_cache
+from functools import cache, lru_cache, partial
 from hashlib import sha256
-from itertools import islice
+from itertools import count, islice
 from stat import S_ISREG
 from typing import BinaryIO
 
 from hexdag_lab.core.base.field_types import encodable
 from hexdag_lab.core.base.wording import and_more
 from hexdag_lab.core.runs.files import PATTERNS, Files, LabLocation, Stamp, StampKind
+
+from .databases import LOGS, SUFFIXES, is_companion, may_be_locked
 
 MOST_BYTES = 2**30  #: that are hashed for one attempt; further files are compared by size and time
 MOST_STAMPS = 1500  #: of one result, so that its event fits into every store; also the most files hashed in a tree
@@ -50,8 +54,14 @@ def signature(found: os.stat_result | None) -> str:
 
 def signature_of(path: str, kind: StampKind) -> str:
     """The `signature` of a file now; of a database, with that of its log."""
-    log = status(f"{path}-wal") if kind == "database" else None
-    return signature(status(path)) + signature(log if log and log.st_size else None)
+    logs = _logs_of(path) if kind in ("file", "database") else []
+    return signature(status(path)) + "".join(signature(found) for _, found in logs)
+
+
+def _logs_of(path: str) -> FolderMembers:
+    """Any file may be a database. An empty log does not count, since each connection makes one."""
+    target = os.path.realpath(path) if os.path.islink(path) else path  # SQLite keeps its log beside a link's target
+    return [(target + ending, found) for ending in LOGS if (found := status(target + ending)) and found.st_size]
 
 
 def is_below(path: str, folder: str) -> bool:
@@ -96,16 +106,14 @@ class Disk:
         """The files that a stamp of an absolute path covers now."""
         if kind in ("file", "database"):
             found = status(path)
-            members: FolderMembers = [(path, found)] if found and S_ISREG(found.st_mode) else []
-            if kind == "database" and (log := status(f"{path}-wal")) and log.st_size:
-                members.append((f"{path}-wal", log))
-            return members
+            return [(path, found), *_logs_of(path)] if found and S_ISREG(found.st_mode) else []
         if kind == "listing":
             return [(entry.path, None) for entry in self._entries(path)]
         if kind == "matches":
             return [(match, None) for match in self.matches(path)]
         below = dict.fromkeys(islice(self.files_of(path, kind), MOST_IN_TREE))
-        return [(file, found) for file in below if (found := status(file)) and S_ISREG(found.st_mode)]
+        logs = [log for file in below if file.endswith(SUFFIXES) for log in _logs_of(file)]
+        return [(file, found) for file in below if (found := status(file)) and S_ISREG(found.st_mode)] + logs
 
     def files_of(self, path: str, kind: str) -> Iterator[str]:
         """The files of a "tree" or of "trees"."""
@@ -115,7 +123,7 @@ class Disk:
     def matches(self, pattern: str) -> list[str]:
         """The paths that match an absolute glob pattern, sorted."""
         found = islice(glob.iglob(pattern, recursive=True), MOST_IN_TREE)
-        return sorted(path for path in found if "__pycache__" not in path and not self.is_own(path))
+        return sorted(path for path in found if not ("__pycache__" in path or self.is_own(path) or is_companion(path)))
 
     def is_own(self, path: str) -> bool:
         """Whether a path belongs to the lab."""
@@ -128,7 +136,7 @@ class Disk:
                 found = [e for e in entries if e.name[0] != "." and e.name != "__pycache__" and e.path not in self._own]
         except OSError:
             return []
-        return sorted(found, key=lambda entry: entry.name)
+        return sorted((entry for entry in found if not is_companion(entry.path)), key=lambda entry: entry.name)
 
     def _walk(self, top: str) -> Iterator[str]:
         for entry in self._entries(top):
@@ -253,17 +261,31 @@ def _known_hash(path: str, _signature: str) -> str:
 
 def _hash(path: str) -> str:
     """The SHA-256 of a file's blocks. Blocks of zeros are left out, so that holes need not be read."""
-    whole, at = sha256(), 0
+    whole, found = sha256(), os.stat(path)
+    blocks = _blocks_by_other_process(path) if may_be_locked(path, found) else _blocks(path, found.st_size)
+    for at, block in blocks:
+        if block != bytes(len(block)):
+            whole.update(at.to_bytes(8))
+            whole.update(block)
+    return f"{found.st_size}:{whole.hexdigest()}"
+
+
+def _blocks(path: str, size: int) -> Iterator[tuple[int, bytes]]:
+    at = 0
     with open(path, "rb", buffering=0) as file:
-        size = os.fstat(file.fileno()).st_size
         while at < size and (at := _next_block(file, at, size)) < size:
             file.seek(at)
-            block = file.read(min(_BLOCK, size - at))
-            if block != bytes(len(block)):
-                whole.update(at.to_bytes(8))
-                whole.update(block)
+            yield at, file.read(min(_BLOCK, size - at))
             at += _BLOCK
-    return f"{size}:{whole.hexdigest()}"
+
+
+def _blocks_by_other_process(path: str) -> Iterator[tuple[int, bytes]]:
+    """A process that closes a file loses all its locks on it. See https://sqlite.org/howtocorrupt.html, section 2.2."""
+    with subprocess.Popen(["cat", path], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as reader:
+        assert reader.stdout is not None
+        yield from zip(count(0, _BLOCK), iter(partial(reader.stdout.read, _BLOCK), b""))
+    if reader.returncode:
+        raise OSError(f"cannot read {path}")
 
 
 def _next_block(file: BinaryIO, at: int, size: int) -> int:

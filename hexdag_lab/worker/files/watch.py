@@ -62,10 +62,13 @@ class CallWatch(Accesses):
     def expect(self, fn: Any, arguments: Mapping[str, Any]) -> None:
         """Note the files that a call mentions, before it is made. The user's values may raise anything."""
         self._began = time.time_ns()  # the attempt may have paused since it has loaded its code
-        self._mentions = found = mentions_of(fn, arguments)
+        self._mentions = found = self._mentions_of(fn, arguments)
         if found.texts or found.paths or self._declared_files:
             self._look_up([*found.texts, *found.paths, *self._declared_files])
             self._look_up(islice(self._joined(), MOST_JOINED))
+
+    def _mentions_of(self, fn: Any, arguments: Mapping[str, Any]) -> Mentions:
+        return mentions_of(fn, arguments)
 
     def changed(self) -> set[str]:
         """The files that the call names or opens, and that were written, created or deleted during it."""
@@ -132,7 +135,7 @@ class CallWatch(Accesses):
             elif (now := status(path)) and not S_ISREG(now.st_mode):
                 continue
             elif kind == "file":
-                found[path, kind] = signature(now) != before
+                found[path, kind] = signature_of(path, kind) != before
             elif before and not (self._mentions.writes and signature_of(path, kind) != before):
                 found[path, kind] = False
         return found
@@ -290,13 +293,13 @@ def with_declared_files(task: Task, files: Files | None) -> Files | None:
     if site is None or files is None:
         return None
     if not (files.stamps or task.files):
-        return NO_FILES
+        return files
     if socket.gethostname() != site.host:
         return None
     disk, folder = Disk(site), working_directory()
     declared = stamps_of(CallWatch(task.files, own_process=False).reads(disk), folder, disk)
     stamps = {(stamp.path, stamp.kind): stamp for stamp in (*declared, *files.stamps)}
-    return Files(tuple(stamps[key] for key in sorted(stamps)), folder, site.host, site.home)
+    return Files(tuple(stamps[key] for key in sorted(stamps)), folder, site.host, site.home, files.ran_at)
 
 
 def stamps_of(reads: Mapping[FileRead, bool], folder: str, disk: Disk) -> tuple[Stamp, ...]:

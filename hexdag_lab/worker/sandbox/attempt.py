@@ -20,6 +20,7 @@ from pydantic_core import from_json
 
 from hexdag_lab.core.base.errors import HexdagError, SchemaError
 from hexdag_lab.core.base.safe_text import safe
+from hexdag_lab.core.dag.code.proposed_text.clock import reads_clock
 from hexdag_lab.core.dag.node import SOURCE
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.runs.attempt import Input, Task
@@ -40,6 +41,7 @@ from hexdag_lab.serialization.original import Original
 from hexdag_lab.worker.context import CodeBlob, SendMessage
 from hexdag_lab.worker.execute import NOTHING, AttemptOutcome, WorkerServices
 from hexdag_lab.worker.failures import MAX_MESSAGE, failure_of
+from hexdag_lab.worker.files.databases import SUFFIXES, companions_of
 from hexdag_lab.worker.files.stamps import working_directory
 from hexdag_lab.worker.node_calls import calls_of
 from hexdag_lab.worker.process.thread_limits import ALL
@@ -159,7 +161,9 @@ class ConfinedAttempt:
         outputs = [absolute(path, directory) for path in confined.outputs]
         hidden = (*(self._task.site.own if self._task.site else ()), str(Path(directory, LAB_FOLDER)), *outputs)
         readable = _readable(confined.study, sandbox.read, directory, (self._home, *sys.path))
-        readable = readable.with_files(confined.files, directory).without(hidden)
+        readable = readable.with_files(confined.files, directory)
+        databases = [*readable.spelled, *(path for path in readable.allowed if path.endswith(SUFFIXES))]
+        readable = readable.with_files(companions_of(databases), directory).without(hidden)
         unset = self._environment.keys() - self._variables.keys() - self._stand_ins().keys()
         return Restrictions(sandbox, directory, readable, unset, outputs)
 
@@ -360,7 +364,14 @@ class ConfinedAttempt:
         return self._stored(codec, data)
 
     def files_read(self, reply: ChildReply, got: Exchanged) -> Files | None:
-        """The files that the result was made of. The lab will look at them, so the child can name only its own."""
+        """The files that the result was made of, and the time if it depends on that."""
+        files = self._stamped_files(reply, got)
+        if files is None or self._confined.agent_code != "answer" or not reads_clock(self._task.params["source"]):
+            return files
+        return replace(files, ran_at=time.time())
+
+    def _stamped_files(self, reply: ChildReply, got: Exchanged) -> Files | None:
+        """The lab will look at these files, so the child can name only its own."""
         site, folder = self._task.site, self._directory
         readable = None if self._withheld is None else self._withheld.readable
         if readable is not None and not readable.spelled:

@@ -30,7 +30,7 @@ from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.early_stop import StoppedAtFirstFold
 from hexdag_lab.core.runs.run import Failure
-from hexdag_lab.core.runs.sandbox import GB, MB, Confined, Sandbox
+from hexdag_lab.core.runs.sandbox import GB, MB, Confined
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.model_calls import tap
 from hexdag_lab.model_calls.broker.client import BrokerClient
@@ -54,6 +54,7 @@ from hexdag_lab.worker.unnamed_code import compile_without_files
 
 from . import landlock, libraries, private_folders, seccomp
 from .access import EditableFinder, path_rules
+from .answer_watch import AnswerWatch
 from .confine import confine_files
 from .job import CRASH, REQUESTS, SIZES, SMALL, Job, PlainResult, SharedInputs
 from .landlock import WRITE, PathRule
@@ -77,7 +78,7 @@ def main(server: int, parent: Path, channel: int, stdout: int, stderr: int, door
         reply = _Reply(job)
         try:
             with socket.socket(fileno=_SUPERVISOR) as asks:
-                reply.observer = _enter(job, parent / str(pid), asks)
+                reply.observer = _enter(job, parent / str(pid), asks, reply.watch)
         except OSError as error:
             reply.fail(failure_of(OSError(f"the sandbox cannot be prepared: {error}")))
         else:
@@ -120,7 +121,7 @@ def _detach(server: int, channel: int, stdout: int, stderr: int, supervisor: int
     sys.stdout, sys.stderr = (os.fdopen(number, "w", 1, "utf-8", "replace", closefd=False) for number in (1, 2))
 
 
-def _enter(job: Job, folder: Path, supervisor: socket.socket) -> RequestObserver | None:
+def _enter(job: Job, folder: Path, supervisor: socket.socket, watch: AnswerWatch | None) -> RequestObserver | None:
     """Take the surroundings of the job, and enter its sandbox if it has one."""
     confined, observer = job.task.confined, None
     assert confined is not None
@@ -136,9 +137,11 @@ def _enter(job: Job, folder: Path, supervisor: socket.socket) -> RequestObserver
         os.environ.clear()
         os.environ.update({**job.environment, "TMPDIR": str(temporary), "MPLBACKEND": "agg"})
         log_writes(RequestLog(str(folder / REQUESTS)))
+        if watch is not None:
+            watch.begin()
     else:
         os.environ.update(job.stand_ins)
-        observer = _enter_sandbox(job, confined.sandbox, confined.directory, folder, supervisor)
+        observer = _enter_sandbox(job, confined, folder, supervisor, watch)
     libraries.reseed()
     compile_without_files()
     WorkerSettings().apply(job.settings)
@@ -149,11 +152,13 @@ def _enter(job: Job, folder: Path, supervisor: socket.socket) -> RequestObserver
 
 
 def _enter_sandbox(
-    job: Job, sandbox: Sandbox, directory: str, folder: Path, supervisor: socket.socket
+    job: Job, confined: Confined, folder: Path, supervisor: socket.socket, watch: AnswerWatch | None
 ) -> RequestObserver:
     """Confines this process: private folders, Landlock and seccomp. Returns the observer of its requests."""
     readable, abi, temporary = job.readable, landlock.version(), str(folder / "tmp")
+    sandbox, directory = confined.sandbox, confined.directory
     assert readable is not None
+    assert sandbox is not None
     log_missing_variables(log := RequestLog(str(folder / REQUESTS)))
     shared = private_folders.provide_shared_memory(
         sandbox, [str(folder), *readable.allowed, *readable.installed, *readable.hidden]
@@ -176,7 +181,10 @@ def _enter_sandbox(
     writable = (temporary, stand_in.root, str(folder / "modules"), *shared)
     rules = chain((PathRule(path, WRITE) for path in writable), path_rules(sandbox, readable))
     confine_files(rules, abi, network=sandbox.network)
-    stand_in.copy_newest(directory)  # now Landlock guards what is copied, and seccomp still lets it keep its time
+    # Now Landlock guards what is copied, and seccomp still lets it keep its time.
+    stand_in.copy_newest(directory, only_databases=confined.agent_code is not None)
+    if watch is not None:
+        watch.begin(stand_in, readable)
     seccomp.restrict(abi, network=sandbox.network, gpu=sandbox.gpu, supervisor=supervisor)
 
     libraries.adapt(has_shared_memory=bool(shared), can_move=abi >= landlock.MOVES)
@@ -221,6 +229,9 @@ class _Reply:
         assert job.task.confined is not None
         self._job, self._confined = job, job.task.confined
         self.observer: RequestObserver | None = None  # only a sandbox has one
+        self._may_read = job.readable is None or bool(job.readable.spelled)
+        is_watched_answer = self._may_read and self._confined.agent_code == "answer"
+        self.watch = AnswerWatch(job.task, self._confined.directory) if is_watched_answer else None
         self._shared = SharedInputs(job.shared)
         self._report: dict[str, Any] = {}
         self._preview: ValueRef | None = None
@@ -236,11 +247,11 @@ class _Reply:
         only_runs_nodes.set()
         run_code.set(RunCode("", _remember_source, self._stand_in_for))
         world = WorkerServices("", self._blobs.__getitem__, self._keep, _no_graph, lambda work: None, hold=self._hold)
-        world = world._replace(recent=self._shared, broker=self._connect_to_broker())
+        world = world._replace(recent=self._shared, broker=self._connect_to_broker(), watch=self.watch)
         if self._job.threads != ALL:
             world = world._replace(threads=ThreadLimits(lambda: self._job.threads))
         task = self._job.task._replace(timeout=None, durable=False, in_notebook=True)
-        if self._job.readable is not None and not self._job.readable.spelled:  # there is no file to watch
+        if not self._may_read or self._confined.agent_code == "try":  # no result depends on a file
             task = task._replace(site=None, files=())
         execute(task, self._job.code, {}, self._hear, world)
 

@@ -23,7 +23,7 @@ from typing import Any, Literal
 
 from hexdag_lab.core.dag.code.own_code import is_library_file
 from hexdag_lab.support.new_interpreter import PACKAGE
-from hexdag_lab.worker.files.audit_hook import package_of_frame
+from hexdag_lab.worker.files.audit_hook import database_file, package_of_frame
 from hexdag_lab.worker.files.stamps import is_below, is_ignored
 
 from .access import ReadablePaths
@@ -239,8 +239,10 @@ class RequestObserver:
             self._read(asker, self._absolute(name))
 
     def _connect(self, asker: Asker, database: Any) -> None:
-        if os.fsdecode(database) not in ("", ":memory:"):
-            self._read(asker, self._absolute(database))
+        if name := database_file(database):
+            self._read(asker, self._absolute(name))
+            if original := self._stand_in.original(self._absolute(name)):
+                self._stand_in.prepare_database(original)
 
     def _read(self, asker: Asker, path: str) -> None:
         original = self._stand_in.original(path)

@@ -15,13 +15,15 @@ from itertools import islice
 from stat import S_ISREG
 
 from hexdag_lab.core.runs.sandbox import MB
-from hexdag_lab.worker.files.stamps import is_below, signature, status
+from hexdag_lab.worker.files.databases import INDEX, JOURNAL, LOGS, SUFFIXES, is_companion
+from hexdag_lab.worker.files.stamps import is_below, signature, signature_of, status
 
 from .access import ReadablePaths, entries_below
 
 MOST_LINKS = 20_000  #: entries of one folder; a larger one stays a link, and cannot be written to
 SMALL_TREE = 500  #: entries of an allowed folder that is made writable in advance
 MOST_COPIES, MOST_COPIED = 32, 32 * MB  #: allowed files that are made writable in advance, and their bytes
+MOST_COPYING = 3  #: times that a file is copied, if it changes meanwhile
 MOST_NAMED = 200  #: folders that are made in advance
 #: Folders to which compiled libraries write by default.
 _DEFAULT_FOLDERS = b"catboost_info"
@@ -82,9 +84,12 @@ class StandInFolder:
             for folder in (top, *(entry.path for entry in entries if entry.is_dir(follow_symlinks=False))):
                 self.open_folder(folder)
 
-    def copy_newest(self, directory: str) -> None:
-        """Replace the links to the newest files in the working directory by copies: the run may have written them."""
-        linked = {path: status(path) for path in self._links if is_below(path, directory)}
+    def copy_newest(self, directory: str, *, only_databases: bool = False) -> None:
+        """Replace the links to the newest files in the working directory by copies: the run may have written them.
+
+        A database needs a copy even for reading, because its library writes beside it, and its owner may lock it."""
+        paths = [path for path in self._links if is_below(path, directory) and not is_companion(path)]
+        linked = {path: status(path) for path in paths if path.endswith(SUFFIXES) or not only_databases}
         files = [(stat, path) for path, stat in linked.items() if stat and S_ISREG(stat.st_mode)]
         room = MOST_COPIED
         for stat, path in sorted(files, key=lambda file: -file[0].st_mtime_ns)[:MOST_COPIES]:
@@ -143,13 +148,36 @@ class StandInFolder:
         if self._is_link(path) and os.path.isfile(path):
             os.unlink(self.twin(path))
 
+    def prepare_database(self, path: str) -> None:
+        """Copy an SQLite file that has no index beside it. If it uses a log, even a reader has to make that file."""
+        if not os.path.exists(os.path.realpath(path) + INDEX) and _uses_log(path):
+            self.reach(path, writing=True)
+            self.copy(path)
+
     def copy(self, path: str) -> None:
-        """Replace the link to an allowed file by a copy."""
-        if self._is_link(path) and os.path.isfile(path):
-            twin = self.twin(path)
-            shutil.copy2(path, f"{twin}.copy~")
-            os.replace(f"{twin}.copy~", twin)
-            self._copies[twin] = signature(status(twin))
+        """Replace the link to an allowed file by a copy. Without its log, a database would lack the latest rows."""
+        if not (self._is_link(path) and os.path.isfile(path)):
+            return
+        self.free(path + INDEX)  # SQLite makes a new one of the log
+        for _ in range(MOST_COPYING):
+            before = signature_of(path, "file")
+            self._copy_file(path, self.twin(path))
+            for ending in (*LOGS, JOURNAL):
+                with suppress(FileNotFoundError):
+                    os.unlink(self.twin(path + ending))
+                with suppress(FileNotFoundError):
+                    self._copy_file(os.path.realpath(path) + ending, self.twin(path + ending))
+            if signature_of(path, "file") == before:
+                return
+
+    def _copy_file(self, path: str, twin: str) -> None:
+        shutil.copy2(path, f"{twin}.copy~")
+        os.replace(f"{twin}.copy~", twin)
+        self._copies[twin] = signature(status(twin))
+
+    def is_copy(self, twin: str) -> bool:
+        """Return whether a twin has begun as a copy."""
+        return twin in self._copies
 
     def _is_link(self, path: str) -> bool:
         try:
@@ -164,3 +192,9 @@ class StandInFolder:
         for entry in entries_below(self.root):
             if entry.is_file(follow_symlinks=False) and self._copies.get(entry.path) != signature(status(entry.path)):
                 yield entry.path[len(self.root) :]
+
+
+def _uses_log(path: str) -> bool:
+    """See https://sqlite.org/fileformat.html#file_format_version_numbers"""
+    with open(path, "rb") as file:
+        return file.read(20)[18:] == b"\2\2"
