@@ -5,7 +5,7 @@ Pure, except that the caller says whether the files of an earlier result are sti
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Set
+from collections.abc import Callable, Collection, Mapping, Set
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -16,6 +16,7 @@ from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.machine.execution.pruning import is_pruned
 from hexdag_lab.core.machine.proposals.other_results import restored
 from hexdag_lab.core.machine.state import RunState, Version
+from hexdag_lab.core.machine.volatile import is_being_renewed, is_volatile
 from hexdag_lab.core.runs.inputs import inputs_after, readers, taken
 from hexdag_lab.core.runs.plan import plan
 from hexdag_lab.core.runs.run import PASSED, NodeRecord, NodeState, Outcome, is_set_by_hand
@@ -29,7 +30,7 @@ class Refresh(NamedTuple):
     Attributes:
         change: What to propose.
         held: The nodes that are not run again without being asked, with the reason for each.
-        deferred: Whether a running node will have to run again when it has finished.
+        deferred: Whether there is more to do when a running node has finished.
         seconds: The work that is not repeated because it is too much; 0 if there is none.
     """
 
@@ -48,6 +49,7 @@ def refresh(
     retried: Collection[str],
     undefined: Set[str] = frozenset(),
     questions: Set[str] = frozenset(),
+    expired: Mapping[str, int] = FrozenDict(),
     most_seconds: float,
     now: float,
     same_files: Callable[[NodeRecord], bool],
@@ -62,6 +64,7 @@ def refresh(
         retried: The nodes that run again if they have failed.
         undefined: The nodes that no cell defines any more, as after a rename.
         questions: The nodes of cells with `%%ask`. They run again however long that takes.
+        expired: The results that cells want renewed, as `expired_results` has returned them.
         most_seconds: Nothing else runs again if that would repeat this many seconds of work.
         now: The time, in unix seconds.
         same_files: Whether the files of a result are as they were.
@@ -74,7 +77,13 @@ def refresh(
     skipped = {name for name in touched if records[name].state is NodeState.SKIPPED}  # they cannot be marked as stale
     scope = _around(dag, (wanted | edited | skipped) & records.keys())
     old = touched | {name for name in scope if records[name].why_stale}
-    back = _restorable(state, change, old | set(change.added), same_files)
+    # The results below a volatile answer wait for its new one. If that is the same, they come back without running.
+    due = {name for name in wanted & records.keys() if expired.get(name) == records[name].fence}
+    due = {name for name in due if records[name].state is NodeState.SUCCEEDED}
+    renewing = {name for name in scope - touched if name in due or is_being_renewed(state, name)}
+    postponed = (dag.below(*renewing) & scope) - touched
+    old -= postponed
+    back = _restorable(state, change, old | set(change.added), same_files, due)
     other = {name for name, outcome in back.items() if outcome.result != records[name].result}
     old = (old | {down for name in other for down in dag.dependents(name)}) - back.keys()
 
@@ -82,7 +91,7 @@ def refresh(
     running = {name for name, rec in records.items() if name not in back and rec.state in _AT_WORK}
     retried = {*retried, *touched}
     failed = {name for name in retried if name in dag and records[name].state is NodeState.FAILED} - replaced - done
-    roots = (old & scope & (done | (running & replaced))) | failed
+    roots = (old & scope & (done | (running & replaced))) | failed | due
     guarded = {name: why for name in scope if (why := _guard(state, dag, name, records[name], name in edited))}
     for name in questions & edited:  # its agent is told of the actions that it has taken
         guarded.pop(name, None)
@@ -90,8 +99,8 @@ def refresh(
         if state.ledger.account(name).totals.calls and dag.below(name) <= undefined:
             guarded[name] = "no cell defines it, and it calls a model"
     first = roots - guarded.keys()
-    again = first | (dag.below(*first, without=guarded.keys()) & scope & done)
-    reached = roots.union(*map(dag.dependents, again))
+    again = first | (dag.below(*first - renewing, without=guarded.keys()) & scope & done)
+    reached = roots.union(*map(dag.dependents, again - renewing))
     held = {name: why for name, why in sorted(guarded.items()) if name in reached and name in done | running}
     work = {name: _seconds(records[name], now) for name in again - questions}
     for name in (again & replaced) - questions:
@@ -116,10 +125,22 @@ def refresh(
     results = {**back, **dict.fromkeys(sorted(name for name in again - running if name in state.nodes))}
     results = {name: outcome for name, outcome in results.items() if outcome or _is_settled(records[name])}
     change = replace(change, handling=FrozenDict(handling)).with_results(results)
-    late = (old | dag.below(*again)) & scope & running - replaced  # they work on an old input
+    late = (old | dag.below(*again - renewing)) & scope & running - replaced  # they work on an old input
     for name in _started_anyway(state, dag, change):
         held.pop(name, None)
-    return Refresh(change, held, deferred=bool(late), seconds=seconds if seconds >= most_seconds else 0.0)
+    return Refresh(change, held, deferred=bool(late or postponed), seconds=seconds if seconds >= most_seconds else 0.0)
+
+
+def expired_results(state: RunState, names: Collection[str]) -> dict[str, int]:
+    """Return the volatile answers among the nodes whose cells have just run, each with the fence of its result."""
+    records = {name: state.nodes[name] for name in names if name in state.dag and is_volatile(state.dag.nodes[name])}
+    return {name: rec.fence for name, rec in records.items() if rec.state is NodeState.SUCCEEDED and not rec.set_by}
+
+
+def is_decided_above(name: str, state: RunState) -> bool:
+    """Whether a node's result no longer waits for a volatile answer above it."""
+    has_result = name in state.nodes and state.nodes[name].state in PASSED
+    return not has_result or not any(is_being_renewed(state, above) for above in state.dag.above(name))
 
 
 def _started_anyway(state: RunState, dag: Dag, change: Changeset) -> set[str]:
@@ -180,7 +201,7 @@ def _cost(dag: Dag, name: str, work: dict[str, float]) -> str:
 
 
 def _restorable(
-    state: RunState, change: Changeset, old: Set[str], same_files: Callable[[NodeRecord], bool]
+    state: RunState, change: Changeset, old: Set[str], same_files: Callable[[NodeRecord], bool], due: Set[str]
 ) -> dict[str, Outcome]:
     """Return the results that earlier versions made of the same code, inputs and files, for these nodes and below."""
     dag, inputs = change.target, inputs_after(state.inputs, change)
@@ -195,6 +216,8 @@ def _restorable(
             return False
         if state.dry_run and state.steps.of_node(name).scopes and rec.fence != state.nodes.get(name, rec).fence:
             return False  # its conversations would stay those of the undone edit, and a replay is free
+        if is_volatile(entry.spec) and (name in due or rec.fence != state.nodes.get(name, NodeRecord()).fence):
+            return False  # the clock has moved on since
         has_effects = entry.spec.effects or name in state.steps.actors
         if (has_effects or rec.set_by or is_set_by_hand(state.nodes.get(name))) and _value(rec) != values.get(name):
             return False  # side effects and values set by hand stay until the user asks
