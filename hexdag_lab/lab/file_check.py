@@ -1,6 +1,6 @@
 """Compares the files that results were made of with the disk, in the caller's thread.
 
-The leader only hears of it when a mark changes.
+The leader only hears of it when a mark changes. Marks that the journal lacks stay with the run's `Feed`.
 """
 
 from __future__ import annotations
@@ -10,12 +10,11 @@ from contextlib import suppress
 
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.dag.cells import CELLS
-from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
-from hexdag_lab.core.machine.evolve import evolve
-from hexdag_lab.core.machine.execution.changed_files import new_marks
 from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.files import FileMarks, LabLocation
 from hexdag_lab.core.runs.run import NodeRecord, NodeState
+from hexdag_lab.runtime.publish.feed import Feed, with_marks
 from hexdag_lab.worker.files.stamps import Disk
 
 from .connection.connection import Connection
@@ -31,12 +30,9 @@ def check_files(connection: Connection, run_id: str) -> None:
 
 def checked_state(connection: Connection, run_id: str) -> RunState:
     """Do `check_files`, and return the run's state with the marks, also where they cannot be journaled."""
-    state, disk, marks = connection.feed(run_id).state, Disk(connection.site), []
-    for name, rec in state.nodes.items():
-        if rec.files is not None and rec.files.stamps and rec.state is NodeState.SUCCEEDED:
-            why = disk.change(rec.files)
-            if why is not None and why != rec.changed_file:
-                marks.append((name, rec.fence, rec.version, why))
+    feed = connection.feed(run_id)
+    state = feed.state
+    marks = list(compare_files(feed, connection.site))
     if state.version == 1 and plan_of(state) is not None:  # a pull compares by itself
         rec = state.nodes[CELLS]
         why = changed_sources(state, connection.site)
@@ -48,9 +44,19 @@ def checked_state(connection: Connection, run_id: str) -> RunState:
     with suppress(HexdagError, TimeoutError):  # the store or the leader is unavailable; the next check tries again
         if connection.open and not state.finished and connection.has_leader(run_id):
             connection.command(run_id, message)
-    state = connection.feed(run_id).state
-    left = new_marks(state, message)
-    return evolve(state, ev.FilesMarked(state.seq, state.at, left)) if left else state
+    return with_marks(connection.feed(run_id).state, message.marks)
+
+
+def compare_files(feed: Feed, site: LabLocation) -> FileMarks:
+    """Return the marks that a run's state lacks, and show them on its screens. This needs neither leader nor store."""
+    disk, marks = Disk(site), []
+    for name, rec in feed.state.nodes.items():
+        if rec.files is not None and rec.files.stamps and rec.state is NodeState.SUCCEEDED:
+            why = disk.change(rec.files)
+            if why is not None and why != rec.changed_file:
+                marks.append((name, rec.fence, rec.version, why))
+    feed.show_file_marks(tuple(marks))
+    return tuple(marks)
 
 
 def changed_file(connection: Connection, record: NodeRecord) -> str:

@@ -17,10 +17,14 @@ from typing import Any
 from weakref import ref
 
 from hexdag_lab.core.base.errors import Refused
-from hexdag_lab.core.machine.events import AnyEvent
+from hexdag_lab.core.machine.events import AnyEvent, FilesMarked
+from hexdag_lab.core.machine.evolve import evolve
+from hexdag_lab.core.machine.execution.changed_files import new_marks
+from hexdag_lab.core.machine.messages import MarkFiles
 from hexdag_lab.core.machine.queues.table import is_stage
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.studies import state as study_state
+from hexdag_lab.core.runs.files import FileMarks
 from hexdag_lab.runtime.journal.journal import Damaged, EventHistory
 from hexdag_lab.scores.metrics import Metrics
 from hexdag_lab.worker.context import Note, Notes
@@ -43,6 +47,7 @@ class Feed:
         self.notes: dict[str, Any] = {}
         self.displayed: dict[str, Note] = {}  #: by running node, the latest note with its `output`
         self.log = Log()
+        self.file_marks: FileMarks = ()  #: what this process has last found on the disk, and `state` lacked
         self._metrics: dict[str, tuple[int, Metrics]] = {}  # of running nodes, with their attempt
         self.broken: Exception | None = None  #: why no states arrive now
         self.ended = False  #: whether none will arrive any more
@@ -154,6 +159,17 @@ class Feed:
             for observer in told:
                 observer.note(notes)
         self._tell_readers()
+
+    @property
+    def marked_state(self) -> RunState:
+        """The state with `file_marks`. Screens show this one, since a run without a leader journals no mark."""
+        return with_marks(self.state, self.file_marks)
+
+    def show_file_marks(self, marks: FileMarks) -> None:
+        """Sets `file_marks`, and tells the readers if they differ."""
+        before, self.file_marks = self.file_marks, marks
+        if marks != before:
+            self._tell_readers()
 
     def _measure(self, said: Sequence[Note | Line]) -> None:
         for note in said:
@@ -277,6 +293,12 @@ class Feed:
             observer.end(now=True)
 
         return stop
+
+
+def with_marks(state: RunState, marks: FileMarks) -> RunState:
+    """Return a state as it would be with these marks in its journal."""
+    missing_marks = new_marks(state, MarkFiles(state.at, marks)) if marks else None
+    return evolve(state, FilesMarked(state.seq, state.at, missing_marks)) if missing_marks else state
 
 
 def _partition_waits(waiting: Sequence[Waiting], state: RunState) -> tuple[list[Future[RunState]], list[Waiting]]:

@@ -50,7 +50,7 @@ class Replay:
     def now(self) -> Moment:
         """The present state."""
         run = self._run
-        state = run.state
+        state = run.marked_state
         events: Sequence[AnyEvent] = run.events.first(state.seq)
         if state.queue is not None and state.seq > MAX_QUEUE_EVENTS:
             events = run.events[max(run.events.unread, state.seq - RECENT) : state.seq]

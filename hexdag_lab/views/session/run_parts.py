@@ -13,7 +13,7 @@ from hexdag_lab.core.machine.explain.dry_runs import dry_run_note
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.lab import Lab, Run
-from hexdag_lab.lab.run import reopener
+from hexdag_lab.lab.run import file_comparer, reopener
 from hexdag_lab.views.model.messages import DoMessage, GoMessage, GraphRequest, ShownParts, ToServer
 from hexdag_lab.views.model.shown_diff import without_known
 
@@ -97,7 +97,7 @@ class RunPart(ABC):
             with suppress(HexdagError):  # a closed lab still shows what it has in memory
                 self._lab.open_run(run.id)
             self._screen = RunScreen(run, "", self._send, look_again=self.updates.look_again)
-            self.updates.follow(run.feed)
+            self.updates.follow(run.feed, file_comparer(run))
 
     def _greet(self, request: GraphRequest) -> None:
         if self.has_graph and (screen := self._screen) is not None:

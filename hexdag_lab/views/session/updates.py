@@ -17,6 +17,8 @@ DRAW_INTERVAL = 1 / 60  #: seconds between two updates of the graph
 SHORTEST_PAUSE = 0.002  #: seconds between two updates, so that other threads can run
 TEXT_INTERVAL = 0.2  #: seconds between two updates of the text
 REFRESH_INTERVAL = 2.0  #: seconds between two looks at the lab
+FILES_INTERVAL = 2.0  #: seconds between two comparisons of the run's files with the disk
+FILES_SHARE = 0.02  #: the part of its time that a screen may spend on those
 TEXT_SHARE = 0.25  #: the part of its time that a screen may spend on text
 #: Of these parts, only the changed entries are sent, with null for a removed one. See static/findings/keyed_parts.ts.
 KEYED_PARTS = ("findings_rows", "open_findings")
@@ -65,6 +67,8 @@ class Updates:
         self._changed = False
         self._told = self._due = self._refresh_due = 0.0
         self._last_took = _NEVER  # seconds that the latest text has taken
+        self._compare_files: Callable[[], object] | None = None
+        self._files_due, self._files_took = _NEVER, 0.0
         self._open: tuple[str, ...] = ()
         self._thread: threading.Thread | None = None
         self._lock = threading.Lock()
@@ -87,8 +91,12 @@ class Updates:
                 self._thread = threading.Thread(target=self._run, name="hexdag-view", daemon=True)
                 self._thread.start()
 
-    def follow(self, feed: Feed | None) -> None:
-        """Follow another run from now on. Call it on this thread."""
+    def follow(self, feed: Feed | None, compare_files: Callable[[], object] | None = None) -> None:
+        """Follow another run from now on. Call it on this thread.
+
+        No event tells that a file has changed, so `compare_files` is called first, and then every few seconds."""
+        self._compare_files, self._files_due = compare_files, _NEVER if compare_files is None else 0.0
+        self._look_at_files()
         self._end_listening()
         self._feed, self._open, self._due = feed, (), 0.0
         if feed is not None:
@@ -156,14 +164,25 @@ class Updates:
             time.sleep(TEXT_INTERVAL)
 
     def _rest(self) -> float | None:
-        due = min(self._due, self._refresh_due if self._refresh is not None else _NEVER)
+        due = min(self._due, self._files_due, self._refresh_due if self._refresh is not None else _NEVER)
         return None if due == _NEVER else max(0.0, due - time.monotonic())
 
     def _look(self) -> None:
+        self._look_at_files()
         self._look_at_run()
         if self._refresh is not None and time.monotonic() >= self._refresh_due:  # last, because nobody waits for it
             self._refresh_due = time.monotonic() + REFRESH_INTERVAL
             self._refresh()
+
+    def _look_at_files(self) -> None:
+        began = time.monotonic()
+        if self._compare_files is None or began < self._files_due:
+            return
+        self._files_due = began + FILES_INTERVAL  # also if it raises
+        self._compare_files()
+        took = time.monotonic() - began
+        usual, self._files_took = min(took, self._files_took), took  # a changed file is read only once
+        self._files_due += usual / FILES_SHARE
 
     def _look_at_run(self) -> None:
         """Redraw the graph if the run has changed. The text follows when it is due, or at once for a new vote."""

@@ -18,7 +18,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.votes.signed import LIFETIME
 from hexdag_lab.lab import Lab, Run
 from hexdag_lab.lab.lab import study_ids
-from hexdag_lab.lab.run import reopener
+from hexdag_lab.lab.run import file_comparer, reopener
 from hexdag_lab.lab.run_index import GOING_ON, RunRow
 from hexdag_lab.runtime.publish.run_view import RunView
 from hexdag_lab.support.judge_registry import has_judge, load_part
@@ -531,7 +531,7 @@ class Workbench:
         elif run.feed.state.resting and has_tasks(run.feed.state) and not self._run.node:
             self._run.pane = FINDINGS  # the page will open on that tab
             self._run.findings.ask({})
-        self.updates.follow(run.feed)
+        self.updates.follow(run.feed, file_comparer(run))
 
 
 def _checked(key: str, value: Any) -> Any:
