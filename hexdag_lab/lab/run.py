@@ -159,7 +159,7 @@ class Run:
         feed = self.feed
         live, read = live_graph_of(self._connection, self.id), self._connection.client.reader(self.id)
         behind = None if live is None else live.sync.behind_in(feed.state)
-        return RunView(feed.state, read, self._connection.owner.id, feed.measured, behind=behind)
+        return RunView(feed.marked_state, read, self._connection.owner.id, feed.measured, behind=behind)
 
     @property
     def goal(self) -> str:
@@ -1942,6 +1942,11 @@ def reopener(run: Run) -> Callable[[], Run]:
     """Return a function that makes another handle of a run. Unlike a handle, it does not keep the run in memory."""
     connection, id_ = run._connection, run.id
     return lambda: Run(connection, id_)
+
+
+def file_comparer(run: Run) -> Callable[[], object]:
+    """Return a function that compares a run's files with the disk, so that its views show what has changed."""
+    return partial(file_check.compare_files, run.feed, run._connection.site)
 
 
 def _run_of_study(connection: Connection, run_id: str) -> Run:

@@ -21,6 +21,7 @@ from hexdag_lab.core.runs.sandbox import Sandbox
 
 from .proposals import answer_reviews
 from .state import RunState
+from .volatile import asked_at
 
 
 def computes(state: RunState, spec: NodeSpec) -> bool:
@@ -201,6 +202,7 @@ def computation_of(state: RunState, name: str) -> Computation | None:
         refusal=answer_reviews.refusal_among(answers, question_digest(entry), state.nodes[name].notes.texts),
         is_hidden=bool(answer_reviews.hidden_nodes(state, name)),
         sent_back=_sent_back(state, name),
+        asked_at=asked_at(state, name),
         tries_copy=is_untried_copy(state, name) and fitting_answer(state, name) is not None,
     )
 

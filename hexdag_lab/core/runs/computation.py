@@ -61,6 +61,7 @@ class Computation(NamedTuple):
     refusal: str = ""  #: why the task has to fail, such as a person's rejection of its answer
     is_hidden: bool = False  #: the node or one above it has `preview=False`, so its result has no preview either
     sent_back: tuple[SentBack, ...] = ()  #: the answers that voters have sent back since one has passed
+    asked_at: float = 0.0  #: when the task began, in unix seconds; a replay gets the same
     tries_copy: bool = False  #: `answer` is from another notebook, and the agent is asked only if its code fails
 
 

@@ -46,7 +46,7 @@ from hexdag_lab.lab.late_hiding import warn_of_late_hiding
 from hexdag_lab.lab.reloading import reload_change
 from hexdag_lab.lab.results import STORED_WITHIN, awaited_result, warn_of_outdated, warn_user
 from hexdag_lab.lab.spending import SpendingAnswers
-from hexdag_lab.lab.waiting import needed, wait
+from hexdag_lab.lab.waiting import needed, people_only, wait
 from hexdag_lab.runtime.publish.feed import Feed
 from hexdag_lab.runtime.publish.run_view import Read, RunView
 
@@ -206,6 +206,7 @@ class LiveGraph(FollowingRun):
         self.modules.look()
         self._wanted, self._retried, self._made = set[str](), set[str](), list[str]()
         self._asked: tuple[str, frozenset[str]] | None = None  # an open proposal, and the nodes that it refreshes
+        self._expired: dict[str, int] = {}  # the results that read the clock, and whose cells have run since
         self.held_code: dict[str, NodeSpec] = {}
         self._agreed: dict[str, NodeSpec] = {}
         old = live_graph_of(connection, run_id)
@@ -346,6 +347,7 @@ class LiveGraph(FollowingRun):
         functions = [name for name in made if name not in self.questions]  # a question's cell shows it itself
         self._made += [name for name in functions if not found[name].has_cell_of(self.defined.get(name))]
         self._wanted.update(made)
+        self._expired |= refreshes.expired_results(self.feed.state, made)
         self._retried.update(self._ever.intersection(made))  # after a restart, a failure is not repeated
         self._ever.update(found)
         self.defined = found
@@ -415,6 +417,7 @@ class LiveGraph(FollowingRun):
             raise self.why_missing(name)
         value = awaited_result(self._connection, self.run_id, name, left())
         if self.deferred:
+            wait(self.feed, partial(refreshes.is_decided_above, name), left(), people_only)
             self.update()
             value = awaited_result(self._connection, self.run_id, name, left())
         warn_of_outdated(self.view, [name])
@@ -598,6 +601,7 @@ class LiveGraph(FollowingRun):
             retried=self._retried,
             undefined=set(self._lacking()[0]),
             questions=self.questions.keys(),
+            expired=self._expired,
             most_seconds=self._repeat,
             now=time.time(),
             same_files=lambda rec: not file_check.changed_file(self._connection, rec),

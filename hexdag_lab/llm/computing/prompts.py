@@ -6,6 +6,7 @@ break is told when one does. `tests/benchmarks/analyst_tokens.py` counts the tok
 
 from __future__ import annotations
 
+import time
 from importlib.util import find_spec
 
 from hexdag_lab.agents.prompt_context import framed_whole
@@ -63,6 +64,11 @@ WORDS_SENT_BACK = """Your answer was sent back:
 {objections}
 Define the function, or correct your words, or explain why they are right. Reply with words that stand alone."""
 LAST_CALL = "You have no calls of tools left. Reply in words now."
+
+
+def date_text(asked_at: float) -> str:
+    date = time.strftime("%Y-%m-%d", time.localtime(asked_at))
+    return f"Today is {date}. For anything relative to now, read the clock."
 
 
 def libraries_text() -> str:

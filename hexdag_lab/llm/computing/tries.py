@@ -28,6 +28,7 @@ from hexdag_lab.core.dag.code.proposed_text.answer_function import (
     reads_any,
     tries_to_define,
 )
+from hexdag_lab.core.machine.volatile import moment_of_try
 from hexdag_lab.core.runs.computation import TRY_TOOL, Computation, TryOutput
 from hexdag_lab.core.runs.files import NO_FILES
 from hexdag_lab.core.runs.run import NodeState, Tried
@@ -92,7 +93,7 @@ class Tries:
         self._codes: dict[TryPlace, str] = {}
         self._present_code = ""
         self._keep = partial(keep_blob, ctx, services)
-        self.matter = _matter_of(ctx.task.computation)
+        self._computation, self.matter = ctx.task.computation, _matter_of(ctx.task.computation)
         self._is_sandboxed = ctx.task.computation.sandbox is not None
         self._has_fault = False
 
@@ -168,7 +169,8 @@ class Tries:
                 raise
 
         keyed_by_inputs.add(step)
-        marked = tool(step, name=name, read_only=True, key=lambda code: [code, *self.matter])
+        key = [code, *self.matter, *moment_of_try(self._computation, code)]
+        marked = tool(step, name=name, read_only=True, key=lambda code: key)
         while True:
             try:
                 return marked(code)

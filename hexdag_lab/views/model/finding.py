@@ -5,6 +5,7 @@ The question's cell, the tab Findings, an answer's card and the report all show 
 from __future__ import annotations
 
 import re
+import time
 from collections import Counter
 from collections.abc import Sequence
 
@@ -159,8 +160,10 @@ def _present_finding(view: RunView, node: str) -> NodeFinding:
         finding["stale_words"] = _stale_words(view, finding, answer.stale, approved)
     finding["byline"] = _byline(view, finding, answer.stale if answer else "")
     is_computed = spec.answer is not None and spec.answer_code and not spec.answer.reads_no_input and not rec.set_by
-    if is_computed and not cause and not finding["stale_words"]:
+    if is_computed and rec.files is not None and not cause and not finding["stale_words"]:
         finding["byline"][-1] += " · on the present data"
+    if rec.files is not None and rec.files.ran_at:  # it has read the clock
+        finding["byline"][-1] += time.strftime(" · ran on %Y-%m-%d at %H:%M:%S %Z", time.localtime(rec.files.ran_at))
     return finding
 
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import secrets
 import threading
+from collections.abc import Mapping
 from contextlib import suppress
 from functools import partial
 from html import escape
@@ -18,11 +19,12 @@ from weakref import WeakKeyDictionary
 from IPython.display import DisplayHandle, publish_display_data
 
 from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.machine.explain.outdated import outdated
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.run import SETTLED
 from hexdag_lab.lab import Run, waiting
 from hexdag_lab.lab.kernel import current_shell, in_kernel
-from hexdag_lab.lab.run import reopener
+from hexdag_lab.lab.run import file_comparer, reopener
 from hexdag_lab.runtime.publish.run_view import RunView
 from hexdag_lab.views.model.finding import finding_of
 from hexdag_lab.views.model.question_cell import why_not_asked
@@ -127,11 +129,11 @@ class _QuestionCell:
     def send_picture(self) -> None:
         self._handle.update(self._bundle(), raw=True)
 
-    def update(self, view: RunView) -> bool:
+    def update(self, view: RunView, outdated_nodes: Mapping[str, str]) -> bool:
         """Bring both outputs up to date. Return whether the picture was sent."""
         state = view.state
         rec = state.nodes.get(self._name)
-        basis = rec, state.version, state.open, state.status, view.behind
+        basis = rec, state.version, state.open, state.status, outdated_nodes.get(self._name)
         if rec is not None and rec.state in SETTLED and not state.open and basis == self._drawn_from:
             return False  # most cells of a notebook are at rest while one question is worked on
         self._drawn_from = basis
@@ -175,7 +177,7 @@ class _Follower:
         self._maybe_lost: set[_QuestionCell] = set()
         self._lock = threading.Lock()
         self._updates = Updates(lambda _: None, lambda _: self._update())
-        self._updates.do(partial(self._updates.follow, self._feed))
+        self._updates.do(partial(self._updates.follow, self._feed, file_comparer(run)))
         self._events.register("post_run_cell", self._after_cell)
 
     def follows(self, run: Run) -> bool:
@@ -195,7 +197,8 @@ class _Follower:
     def _update(self) -> None:
         with self._lock, suppress(HexdagError):  # the lab is closed, or the run deleted
             view = self._reopen().view
-            self._maybe_lost.update([cell for cell in self._cells.values() if cell.update(view)])
+            outdated_nodes = outdated(view.state, view.behind)
+            self._maybe_lost.update([cell for cell in self._cells.values() if cell.update(view, outdated_nodes)])
 
     def _after_cell(self, _: object) -> None:
         """Send the latest pictures from within a cell, because nbclient drops what arrives between two."""

@@ -28,7 +28,7 @@ from hexdag_lab.core.dag.wiring import MANY
 from hexdag_lab.core.runs.attempt import Input, Task
 from hexdag_lab.core.runs.failure import Failure
 from hexdag_lab.core.runs.files import Files
-from hexdag_lab.core.runs.sandbox import Confined, describe_denials, sandbox_that_allows
+from hexdag_lab.core.runs.sandbox import AgentCode, Confined, describe_denials, sandbox_that_allows
 from hexdag_lab.core.runs.surroundings import Surroundings
 from hexdag_lab.pickling.ship import pack
 from hexdag_lab.serialization import plain
@@ -158,6 +158,7 @@ class Scratch:
         self, function: Callable[..., Any], params: dict[str, str], inputs: Mapping[str, ScratchInput]
     ) -> ConfinedAttempt:
         own = self._task
+        role: AgentCode = "try" if function is run_cell else "answer"
         task = Task(
             run=own.run,
             node=own.node,
@@ -171,7 +172,7 @@ class Scratch:
             collector="inputs",
             timeout=self._computation.seconds,
             site=own.site,
-            confined=Confined(own.run, self._computation.sandbox, preload=("pandas",), plain=True),
+            confined=Confined(own.run, self._computation.sandbox, preload=("pandas",), plain=True, agent_code=role),
         )
         return ConfinedAttempt(
             task,
