@@ -26,6 +26,7 @@ MAX_READ = 200_000  #: distinct values of a column that are looked at one by one
 MAX_FREQUENT = 5  #: values that are named of a column
 MIN_NUMBER_SHARE = 0.9  #: of the cells in a column of text, for it to be described as numbers
 MIN_KEY_SHARE = 0.8  #: of distinct values in a column, for it to look like a key whatever its name
+MIN_THINNED_SHARE = 0.999  #: of distinct values in a sample. With fewer, most rows of a long column have a twin
 MAX_CELL = 60  #: characters of a cell in a description
 MAX_SHOWN_CELL = 400  #: and in a result
 MAX_NAME = 120  #: characters of a column's name
@@ -120,14 +121,26 @@ class _PandasTable:
 
     def _counts(self, values: Any, most: int) -> ValueCounts:
         try:
-            counts = values.value_counts(sort=False)
+            thinned = self._thinned(values) if _is_worth_thinning(values.array) else values
+            counts = thinned.value_counts(sort=False)
         except (TypeError, NotImplementedError):  # such as the lists of Arrow
             return _sample_counts(values.array)
         numbers = counts.to_numpy("int64")
         distinct = int((numbers > 0).sum())  # a category may be unused
         places = (-numbers).argsort(kind="stable")[: min(most, distinct)] if most else []
         frequent = list(zip(counts.index.take(places).tolist(), numbers[places].tolist(), strict=True))
-        return ValueCounts(frequent, len(values), distinct, int((numbers > 1).sum()))
+        return ValueCounts(frequent, len(values), distinct + len(values) - len(thinned), int((numbers > 1).sum()))
+
+    def _thinned(self, values: Any) -> Any:
+        numpy, pandas = sys.modules["numpy"], sys.modules["pandas"]
+        if values.dtype.kind == "O":
+            hashes = numpy.fromiter(map(hash, values.to_numpy(object)), "int64", len(values))
+        else:
+            hashes = pandas.util.hash_pandas_object(values, index=False).to_numpy()
+        ordered = numpy.sort(hashes)
+        is_counted = pandas.Index(hashes).isin(ordered[1:][ordered[1:] == ordered[:-1]])
+        is_counted[:MAX_READ] = True
+        return values[is_counted]
 
     def header(self, most: int) -> list[Any]:
         labels = ["" if name is None else name for name in self._frame.index.names] if self._has_labels else []
@@ -172,9 +185,17 @@ class _PolarsTable:
         return column._replace(counts=_sample_counts(present))
 
     def _counts(self, values: Any, most: int) -> ValueCounts:
-        counts = values.to_frame("value").group_by("value", maintain_order=True).len()
+        thinned = self._thinned(values) if _is_worth_thinning(values) else values
+        counts = thinned.to_frame("value").group_by("value", maintain_order=True).len()
         frequent = counts.sort("len", descending=True, maintain_order=True).head(most).rows() if most else []
-        return ValueCounts(frequent, len(values), counts.height, (counts["len"] > 1).sum())
+        distinct = counts.height + len(values) - len(thinned)
+        return ValueCounts(frequent, len(values), distinct, (counts["len"] > 1).sum())
+
+    def _thinned(self, values: Any) -> Any:
+        hashes = values.hash()
+        ordered = hashes.sort()
+        is_counted = hashes.is_in(ordered.filter(ordered == ordered.shift()).unique().to_list())
+        return values.filter(is_counted.scatter(range(MAX_READ), True))
 
     def header(self, most: int) -> list[Any]:
         return list(self.names[:most])
@@ -198,6 +219,16 @@ def _sample_rows(height: int) -> list[int]:
         return list(range(height))
     random = Random(0).random  # only this method gives the same numbers in every release of Python
     return sorted({int(random() * height) for _ in range(MAX_SAMPLE)})
+
+
+def _is_worth_thinning(values: Any) -> bool:
+    """Whether a column is long, and has mostly distinct values. Counting each of those would take seconds.
+
+    It is then *thinned*: beyond its first rows, only those are counted whose hash is not the only one of its kind."""
+    if len(values) <= MAX_READ:
+        return False
+    sample = values[_sample_rows(len(values))]
+    return len(sample.unique()) >= MIN_THINNED_SHARE * len(sample)
 
 
 def _sample_counts(values: Any) -> ValueCounts:

@@ -1,7 +1,7 @@
 """A model is told nothing false of an input or a result: not from a sample, and not of types, times or cut texts."""
 
 import re
-from datetime import date
+from datetime import date, datetime
 
 import numpy as np
 import pandas as pd
@@ -39,8 +39,12 @@ def test_what_is_known_of_a_part_only_says_so(table_of, monkeypatch):
     assert line_of(table_of({"tags": [[1]] * ROWS})).endswith("such as [1] …")
 
 
-@pytest.mark.parametrize("kind", [int, float, "A{}".format, date.fromordinal])
-def test_the_repeats_of_a_column_that_looks_like_a_key_are_counted(table_of, kind):
+@pytest.mark.parametrize("most_read", [10, ROWS * 2], ids=["thinned", "whole"])
+@pytest.mark.parametrize(
+    "kind", [int, float, "A{}".format, date.fromordinal, lambda day: datetime.fromordinal(day + 700_000)]
+)
+def test_the_repeats_of_a_column_that_looks_like_a_key_are_counted(table_of, kind, most_read, monkeypatch):
+    monkeypatch.setattr(table_summaries, "MAX_READ", most_read)
     keys = [kind(number) for number in range(1, ROWS + 1)]
     assert "no value is repeated" in line_of(table_of({"order": keys}))
     assert "17 of 30,000 distinct values are repeated" in line_of(table_of({"order": keys + keys[:17]}))
