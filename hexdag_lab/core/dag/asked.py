@@ -16,11 +16,13 @@ DOTS = "..."  #: in the brackets, the inputs of the questions that these name
 _BRACKETS = re.compile(r"(\s*%%ask\b[^(\n]*\()([^)\n]*)(\).*)", re.DOTALL)
 
 
-def question_task(name: str, text: str, agent: str, nodes: Mapping[str, str | None]) -> NodeSpec:
-    """Return the task of a question. `nodes` has the node for each name in its brackets, or None for a variable."""
+def question_task(name: str, text: str, agent: str, nodes: Mapping[str, str | None], order: Sequence[str]) -> NodeSpec:
+    """Return the task of a question. `nodes` has the node for each input, or None for a variable.
+
+    `order` has the names in its brackets, and after any `DOTS` the inputs that these stand for."""
     parameters = {ESCAPED_INPUTS.get(given, given): node for given, node in nodes.items()}
     inputs = {parameter: node or f"{name}.{parameter}" for parameter, node in parameters.items()}
-    return task(agent, text, name=name, inputs=inputs, input_order=tuple(nodes))
+    return task(agent, text, name=name, inputs=inputs, input_order=tuple(order))
 
 
 def own_inputs(spec: NodeSpec) -> dict[str, str]:
@@ -42,7 +44,7 @@ def with_inputs_named(cell: str, taken: str, inputs: Sequence[str], questions: C
         return cell
     names.remove(DOTS)
     needs_dots = any(name != taken and name in questions for name in names)
-    names = list(dict.fromkeys([*names, *inputs]))
+    names = list(dict.fromkeys([*names, *(name for name in inputs if name != DOTS)]))
     if needs_dots:
         names.append(DOTS)
     return f"{match[1]}{', '.join(names)}{match[3]}"

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from dataclasses import replace
 from hashlib import sha256
-from itertools import chain
+from itertools import chain, takewhile
 
 from hexdag_lab.core.base.canon import canonical
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.answer import NO_FENCE, CodeAnswer, InputMark
+from hexdag_lab.core.dag.asked import DOTS
 from hexdag_lab.core.dag.code.display.exported_answers import unmasked_question_of
 from hexdag_lab.core.dag.dag import Dag, Entry
 from hexdag_lab.core.dag.node import NodeSpec
@@ -231,7 +232,7 @@ def _sandbox_for(state: RunState, name: str) -> Sandbox | None:
 def answers_above(state: RunState, name: str) -> tuple[AnswerAbove, ...]:
     """Return the answers whose results a node gets. If it names only some of its inputs, the rest is mere data."""
     entry = state.dag.entries[name]
-    named = set(entry.spec.input_order)
+    named = set(takewhile(DOTS.__ne__, entry.spec.input_order))
     found = []
     for param, up in upstreams_for(entry).items():
         spec = state.dag.nodes[up]

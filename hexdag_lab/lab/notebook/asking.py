@@ -62,10 +62,13 @@ def draft(
     _check_name(shell, name, names, text)
     taker = _taker(connection, agent)
     sources: dict[str, Source] = {given: _node_named(shell, connection, given) for given in names if given != DOTS}
+    order = list(sources)
     if DOTS in names:
-        sources |= _inputs_above(shell, connection, name, sources)
+        inherited = _inputs_above(shell, connection, name, sources)
+        sources |= inherited
+        order += [DOTS, *inherited]
     nodes = {given: source if isinstance(source, str) else None for given, source in sources.items()}
-    spec = question_task(name, text, taker, nodes)
+    spec = question_task(name, text, taker, nodes, order)
     values: dict[str, TakenValue | ValueRef] = {}
     for variable, key in own_inputs(spec).items():
         source = sources[variable]

@@ -6,6 +6,7 @@ import pytest
 from IPython.core.error import UsageError
 
 from hexdag_lab.core.dag.asked import with_inputs_named
+from hexdag_lab.core.machine.answers import answers_above
 from hexdag_lab.lab.notebook.taken_answers import take_answer
 from hexdag_lab.views.notebook.ask_magic import complete
 from tests.agents.computing.kit import COMPUTES
@@ -31,6 +32,13 @@ def restart(notebook, *cells):
     notebook.close()
     notebook.restart()
     notebook.cells(notebook.team.first_cell(), *cells)
+
+
+def test_three_dots_bring_the_value_of_an_answer_further_up_without_its_question_and_code(work):
+    work.cells(TOTAL, DOUBLE, "%%ask both(double, ...)\nCompute <double + total>")
+    assert work.get("both.result()") == 18
+    above = answers_above(work.get(f"{RUN}.state"), "both")
+    assert [answer.node for answer in above] == ["double"]
 
 
 # -- new data above
