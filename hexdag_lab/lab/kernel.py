@@ -23,9 +23,11 @@ def run_variable(run_id: str) -> str:
     shell = current_shell()
     variables: dict[str, Any] = {} if shell is None else dict(shell.user_ns)
     for name, value in variables.items():
+        if name.startswith("_"):
+            continue
         # Only the type is asked, since the user's own objects may do anything for an attribute.
         is_run = any("run_stale" in vars(base) for base in type(value).__mro__)
-        if is_run and not name.startswith("_") and getattr(value, "id", None) == run_id:
+        if is_run and getattr(value, "id", None) == run_id:
             return name
     return f"lab.attach({run_id!r})"
 

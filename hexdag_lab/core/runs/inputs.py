@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Mapping
+from collections.abc import Collection, Container, Iterable, Mapping
 
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.changeset import Changeset
@@ -61,11 +61,24 @@ def inputs_after(inputs: FrozenDict[ValueRef], change: Changeset) -> FrozenDict[
     return FrozenDict({name: kept for name, kept in {**inputs, **change.inputs}.items() if kept is not None})
 
 
+def possible_readers(dag: Dag, inputs: Collection[str]) -> dict[str, Entry]:
+    """Return the nodes that may take one of some inputs. Few take that of one node, such as "drop.sales"."""
+    if shared_inputs(dag, inputs):
+        return dict(dag.entries.items())
+    keys = set(inputs)
+    owners = {key.partition(".")[0] for key in keys}
+    entries = dag.entries.items()
+    return {name: entry for name, entry in entries if name in owners or not keys.isdisjoint(entry.spec.inputs.values())}
+
+
 def readers(dag: Dag, inputs: FrozenDict[ValueRef], change: Changeset) -> dict[str, str]:
     """Return the nodes that take an input which a change sets or drops, each with the name of that input."""
     if not change.inputs:
         return {}
     both = {**inputs, **inputs_after(inputs, change)}
-    shared = {key: both[key] for key in shared_inputs({*dag, *change.nodes}, both)}
-    keys = {name: taken(entry, shared if names_no_input(entry) else both) for name, entry in dag.entries.items()}
+    entries = possible_readers(dag, change.inputs)
+    shared = both
+    if any(map(names_no_input, entries.values())):
+        shared = {key: both[key] for key in shared_inputs({*dag, *change.nodes}, both)}
+    keys = {name: taken(entry, shared if names_no_input(entry) else both) for name, entry in entries.items()}
     return {name: key for name in keys for key in keys[name] if key in change.inputs}

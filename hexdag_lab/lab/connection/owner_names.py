@@ -33,6 +33,7 @@ from .shared_surroundings import InStore
 MOST_NAMES = 2000  #: of a module
 MOST_ITEMS = 500  #: of a constant; a larger one is data
 _OF_THE_SHELL = frozenset({"In", "Out", "exit", "quit", "get_ipython", "open"})
+_NODES = (Node, NodeSpec)  # the graph has their text
 
 Namespaces = dict[str, dict[str, Any]]
 """The globals of modules, by the names of the modules."""
@@ -133,11 +134,12 @@ def _is_same(old: list[tuple[str, object]], new: list[tuple[str, object]]) -> bo
 
 
 def _is_offered(name: str, value: object) -> bool:
-    if name.startswith("__") or name in _OF_THE_SHELL or isinstance(value, Node | NodeSpec):
-        return False  # the graph has the text of its nodes
-    if type(value) is not str and _is_code(value):  # most values are strings, as IPython keeps the text of each cell
-        return True
-    return (name[0] != "_" or name.isupper()) and _is_constant(name, value)  # IPython keeps inputs and outputs as _1
+    is_public = name[0] != "_" or name.isupper()  # IPython keeps inputs and outputs as _i1 and _1
+    if type(value) is str and not is_public:  # that is most values
+        return False
+    if isinstance(value, _NODES) or name.startswith("__") or name in _OF_THE_SHELL:
+        return False
+    return _is_code(value) or (is_public and _is_constant(name, value))
 
 
 def _is_code(value: object) -> bool:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import inspect
 import linecache
-from collections.abc import Callable, Container, Iterable
+from collections.abc import Callable, Container, Iterable, Mapping
 from functools import cache, partial
 from types import FunctionType
 from typing import Any, NamedTuple
@@ -127,9 +127,14 @@ class BorrowedCode(NamedTuple):
 
 
 def borrowed(
-    state: RunState, cells: Container[str], namespace: dict[str, Any], owner: str, shipping: Shipping
+    state: RunState,
+    nodes: Mapping[str, NodeSpec],
+    cells: Container[str],
+    namespace: dict[str, Any],
+    owner: str,
+    shipping: Shipping,
 ) -> BorrowedCode:
-    """Compare the nodes that others have added with the notebook's names."""
+    """Compare those of `nodes` that others have added with the notebook's names."""
 
     @cache
     def function(name: str) -> tuple[FunctionType, Code] | None:
@@ -139,7 +144,7 @@ def borrowed(
     edited = cache(partial(edited_since, namespace=namespace))
     current = cache(partial(reached_now, namespace=namespace))
     found = BorrowedCode({}, {}, {})
-    for name, spec in state.dag.nodes.items():
+    for name, spec in nodes.items():
         code = spec.code
         if name not in cells and is_text(spec) and spec.source and edited_for(spec, namespace):
             found.renewed[name] = with_current_names(spec, namespace, shipping)

@@ -19,9 +19,11 @@ from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.dag.answer import OFFERED_NOTES, CodeAnswer, notes_digest, text_digest
 from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.dag.notes import NodeNote
 from hexdag_lab.core.dag.structure.entry import Entry
 from hexdag_lab.core.machine.answers import inherited_answer, is_untried_copy, question_digest
 from hexdag_lab.core.machine.discussion.follow_ups import version_of_answer
+from hexdag_lab.core.machine.notes.older import dated_notes
 from hexdag_lab.core.machine.proposals.answer_reviews import hidden_nodes
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.sandbox import arguments_of
@@ -43,7 +45,7 @@ class CopiedAnswer(NamedTuple):
     """What a new question takes from another notebook. `at` is when the answer was given there, in unix seconds."""
 
     answer: CodeAnswer | None  # None for words without code, which were about other data
-    notes: tuple[str, ...]
+    notes: tuple[NodeNote, ...]
     at: float
 
 
@@ -135,6 +137,7 @@ def _copy_from(connection: Connection, source: RunState, notebook: str, question
         sandbox=arguments_of(question.state.seats[spec.agent or ""].sandbox),
         inputs_text="",  # these are the other notebook's rows
         actions=(),
+        conversation="",
         copied_from=_file(notebook).name,
         columns=FrozenDict(columns),
     )
@@ -142,7 +145,9 @@ def _copy_from(connection: Connection, source: RunState, notebook: str, question
     if notes in map(_corrections, read_notes):  # otherwise a note is still to be answered, here as well
         copy = replace(copy, notes=notes_digest(notes), note_texts=tuple(map(masked_words, notes)))
     given_at = source.versions[version_of_answer(source, spec.name) - 1].at
-    return CopiedAnswer(copy if copy.source else None, notes, given_at)
+    dated = (note for note in dated_notes(source, spec.name).given if note.text in notes)
+    new_notes = tuple(NodeNote(note.text, is_older=note.is_older) for note in dated)
+    return CopiedAnswer(copy if copy.source else None, new_notes, given_at)
 
 
 def _answers(source: RunState, spec: NodeSpec) -> bool:

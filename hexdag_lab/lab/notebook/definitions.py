@@ -66,6 +66,10 @@ class _Cell:
     made: list[AnyNode] = field(default_factory=list)
 
     @property
+    def is_blank(self) -> bool:
+        return not (self.functions or self.proposed or self.wirings or self.made)
+
+    @property
     def names(self) -> set[str]:
         return {*self.functions, *(node.name for node in self.made)}
 
@@ -106,6 +110,8 @@ class Definitions:
         """Collect no more nodes until the next cell. A cell with a syntax error still defines what it did."""
         if not ran:
             self._cells |= self._replaced
+        if self._running is not None and self._running.is_blank:  # each scan reads all the others
+            self._cells = {key: cell for key, cell in self._cells.items() if cell is not self._running}
         self._running = None
 
     def node_made(self, node: object, caller: FrameType) -> None:
@@ -116,13 +122,16 @@ class Definitions:
             cell.made.append(node)
             self._seen.add(node.name)
 
-    def scan(self) -> dict[str, DefinedNode]:
-        """Return the notebook's nodes by name. What its cell no longer defines is left out."""
+    def scan(self, without: type | None = None) -> dict[str, DefinedNode]:
+        """Return the notebook's nodes by name, `without` one class, and without what its cell no longer defines."""
         cells = list(self._cells.values())
         gone = self._seen.difference(*(cell.names for cell in cells))
         proposed = frozenset[str]().union(*(cell.proposed for cell in cells))
-        variables = [(name, value) for name, value in list(self._names.items()) if self._is_users(name, value)]
-        held = [(name, node) for name, value in variables for node in _nodes_in(value, _DEPTH)]
+        names = [(name, value) for name, value in self._names.copy().items() if type(value) not in (str, without)]
+        variables = [(name, value) for name, value in names if self._is_users(name, value)]
+        held = [
+            (name, node) for name, value in variables for node in _nodes_in(value, _DEPTH) if type(node) is not without
+        ]
         # Later ones win: a `@node` in a variable over a spec of its name, and what a cell made last over both.
         held.sort(key=lambda pair: isinstance(self._names.get(pair[0]), Node))
         found: dict[str, DefinedNode] = {}

@@ -6,11 +6,12 @@ any more stays in the graph.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Iterable, Mapping
+from collections.abc import Callable, Collection, Container, Iterable, Mapping
 from dataclasses import replace
 from typing import NamedTuple
 
 from hexdag_lab.core.base.errors import DagError
+from hexdag_lab.core.dag.asked import is_question
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.code.source.pieces import same_call, same_function
 from hexdag_lab.core.dag.code.source.text_nodes import is_text, own_params
@@ -57,12 +58,14 @@ def graph_update(
     merged: Callable[[Divergence, NodeSpec], NodeSpec | None],
     renewed: Mapping[str, NodeSpec],
     agreed: Mapping[str, NodeSpec],
+    unsettled: Collection[str],
 ) -> GraphUpdate:
     """Return the update of a run to the nodes and inputs that a notebook defines.
 
     `merged(divergence, cell)` returns the node for a cell that differs from the graph: see `approved.merged`.
     `renewed` has new code for nodes that no cell defines. `agreed` is that of earlier updates: if such a node is
-    still in the graph, a difference is an edit of its cell."""
+    still in the graph, a difference is an edit of its cell. Of the run's nodes, only the `unsettled` ones can get
+    other wires; see `SettledQuestions`."""
     head, cells = state.dag, {spec.name: spec for spec in all_current(defined)}
     # A task whose input is missing waits for it, like any node, and is not paid for an answer without the data.
     names = {name for spec in cells.values() for name in (spec.name, *spec.outputs)}
@@ -85,10 +88,10 @@ def graph_update(
             if spec is not None and (cut or name not in head or not same_node(head.nodes[name], spec)):
                 new[name] = spec if spec is cell else spec.after(sorted(_explicit(head, name) - cut))
         new |= {name: with_answer_of(spec, head.nodes[name]) for name, spec in new.items() if name in head}
-        dropped = _dropped_parts(head, cells, rewritten)
-        fresh = new or dropped or not _is_wired(head)
+        dropped = _dropped_parts(head, unsettled, cells, rewritten)
+        fresh = new or dropped or not _is_wired(head, unsettled)
         approved = {name: _approved_wires(state, spec) for name, spec in new.items()}
-        target, waiting = _wired(head, new, approved, dropped, inputs) if fresh else (head, {})
+        target, waiting = _wired(head, unsettled, new, approved, dropped, inputs) if fresh else (head, {})
     except DagError as error:
         return GraphUpdate(Changeset.on(head), problem=str(error), differing=frozenset(new))
     change = replace(Changeset.between(head, target), inputs=differing(state.inputs, inputs))
@@ -113,9 +116,11 @@ def _with_parts(cells: dict[str, NodeSpec]) -> dict[str, NodeSpec]:
     return found
 
 
-def _dropped_parts(head: Dag, cells: Mapping[str, NodeSpec], rewritten: Container[str]) -> set[str]:
+def _dropped_parts(
+    head: Dag, names: Iterable[str], cells: Mapping[str, NodeSpec], rewritten: Container[str]
+) -> set[str]:
     """Return the parts that their node's `outputs` no longer name, unless a node needs them."""
-    parts = {name: whole for name, entry in head.entries.items() if (whole := part_of(entry.spec)) in cells}
+    parts = {name: whole for name in names if (whole := part_of(head.nodes[name])) in cells}
     gone = (name for name, whole in parts.items() if name not in cells[whole].outputs and whole not in rewritten)
     return {name for name in gone if not head.dependents(name) and (name not in cells or part_of(cells[name]))}
 
@@ -149,13 +154,15 @@ def _is_edited(old: NodeSpec, new: NodeSpec) -> bool:
     return not is_text(new) and bool(old.code.own) and old.code.own != new.code.own and not same_function(old, new)
 
 
-def _is_wired(head: Dag) -> bool:
+def _is_wired(head: Dag, names: Iterable[str]) -> bool:
     """Whether no free parameter has the name of a node, as after another proposal has added that node."""
-    return all(wire(entry.spec, (), head.__contains__, entry.wires) == entry.wires for entry in head.entries.values())
+    entries = (head.entries[name] for name in names)
+    return all(wire(entry.spec, (), head.__contains__, entry.wires) == entry.wires for entry in entries)
 
 
 def _wired(
     head: Dag,
+    unsettled: Collection[str],
     new: Mapping[str, NodeSpec],
     approved: Mapping[str, tuple[Wire, ...]],
     dropped: set[str],
@@ -164,16 +171,31 @@ def _wired(
     """Return the graph with all nodes that have their inputs, and the others with the parameter that lacks one."""
     waiting: dict[str, str] = {}
     while True:
-        names = {*head, *new} - dropped - {name for name in waiting if name not in head}
+        names = {*unsettled, *new} - dropped - {name for name in waiting if name not in head}
+
+        def exists(name: str, names: set[str] = names) -> bool:
+            return name in names or (name in head and name not in dropped)
+
         entries, found = [], {}
         for name in sorted(names):
             fresh = name in new and name not in waiting
             spec = new[name] if fresh else head.nodes[name]
             deps, present = (spec.deps, approved[name]) if fresh else ((), head.wires(name))
-            wires = wire(spec, [dep for dep in deps if dep in names], names.__contains__, present)
+            wires = wire(spec, [dep for dep in deps if exists(dep)], exists, present)
             entries.append((spec, wires))
             if fresh and (missing := unbound_params(Entry(spec.placed(), wires), inputs)):
                 found[name] = missing[0]
         if not found:
-            return Dag.from_entries(entries, head.version), waiting
+            return _with_entries(head, entries, dropped), waiting
         waiting |= found
+
+
+def _with_entries(head: Dag, entries: list[tuple[NodeSpec, tuple[Wire, ...]]], dropped: set[str]) -> Dag:
+    """Return a graph with some other entries. One more question does not build all of it again."""
+    changed = [spec for spec, wires in entries if head.nodes.get(spec.name) is not spec or head.wires(spec) != wires]
+    match changed:
+        case [spec] if is_question(spec) and spec.name not in head and not spec.deps and not dropped:
+            return head.add_node(spec)
+    merged = {name: (entry.spec, entry.wires) for name, entry in head.entries.items() if name not in dropped}
+    merged |= {spec.name: (spec, wires) for spec, wires in entries}
+    return Dag.from_entries([merged[name] for name in sorted(merged)], head.version)

@@ -55,6 +55,7 @@ from . import definitions, earlier_prices, follower, live_inputs, loaded_modules
 from . import graph_update as graph_updates
 from . import questions as asked_questions
 from . import refresh as refreshes
+from .settled import SettledQuestions
 
 if TYPE_CHECKING:
     from IPython.core.interactiveshell import ExecutionInfo, ExecutionResult, InteractiveShell
@@ -209,6 +210,7 @@ class LiveGraph(FollowingRun):
         self._expired: dict[str, int] = {}  # the results that read the clock, and whose cells have run since
         self.held_code: dict[str, NodeSpec] = {}
         self._agreed: dict[str, NodeSpec] = {}
+        self._settled = SettledQuestions()
         old = live_graph_of(connection, run_id)
         self.defined: dict[str, definitions.DefinedNode] = old.defined if old else {}
         self.taken: taken_cells.TakenCells = old.taken if old else taken_cells.TakenCells()
@@ -332,18 +334,19 @@ class LiveGraph(FollowingRun):
     def _scan(self) -> None:
         """Look for the notebook's nodes, and note those whose cells have run."""
         self.modules.look()
-        found = {name: one for name, one in self._definitions.scan().items() if not one.by_hand or name in self._given}
+        nodes = self._definitions.scan(without=asked_questions.AskedQuestion)
+        found = {name: one for name, one in nodes.items() if not one.by_hand or name in self._given}
         for name in self._left_to_planners():
             found.pop(name, None)
-        # A question counts only in the variable of its name, and only in the run where it was asked.
-        found = {
-            name: one for name, one in found.items() if not isinstance(one.origin[0], asked_questions.AskedQuestion)
-        }
         if self.only_questions:
             found = {}
+        # A question counts only in the variable of its name, and only in the run where it was asked.
         self.questions = asked_questions.questions_in(self.shell).of_run(self._connection, self.run_id)
-        found |= {name: definitions.DefinedNode(one.spec, (one, None)) for name, one in self.questions.items()}
-        made = [name for name, one in found.items() if not one.is_from(self.defined.get(name))]
+        found |= {name: one._defined for name, one in self.questions.items()}
+        before = self.defined
+        made = [
+            name for name, one in found.items() if one is not before.get(name) and not one.is_from(before.get(name))
+        ]
         functions = [name for name in made if name not in self.questions]  # a question's cell shows it itself
         self._made += [name for name in functions if not found[name].has_cell_of(self.defined.get(name))]
         self._wanted.update(made)
@@ -498,30 +501,36 @@ class LiveGraph(FollowingRun):
         if self._asked is not None and state.proposals[self._asked[0]].terminal:
             self._wanted -= self._asked[1]
             self._asked = None
-        others = approved_cells.borrowed(state, self.defined, self.shell.user_ns, self.owner, self._connection.shipping)
+        settled = self._settled.names(state, self.questions)
+        nodes = {name: state.dag.nodes[name] for name in sorted(dict(state.nodes.items()).keys() - settled)}
+        defined = {name: one for name, one in self.defined.items() if name not in settled}
+        questions = {name: self.questions[name] for name in defined.keys() & self.questions.keys()}
+        others = approved_cells.borrowed(
+            state, nodes, defined, self.shell.user_ns, self.owner, self._connection.shipping
+        )
         inputs = state.inputs if self._inputs is None else self._inputs.update(self.shell.user_ns)
-        reverted = {name for name, one in self.questions.items() if asked_questions.has_lost_inputs(state, one)}
-        origins = {name: one.origin[0] for name, one in self.defined.items() if name not in reverted}
+        reverted = {name for name, one in questions.items() if asked_questions.has_lost_inputs(state, one)}
+        origins = {name: one.origin[0] for name, one in defined.items() if name not in reverted}
         specs = [_as_given(state.dag, self.defined[name]) for name in origins]
         update_to = partial(
             graph_updates.graph_update,
             state,
-            inputs=asked_questions.with_own_inputs(state, inputs, origins),
+            inputs=asked_questions.with_own_inputs(state, inputs, origins, settled),
             merged=self._merged,
             renewed=others.renewed,
             agreed=self._agreed,
+            unsettled=nodes.keys(),
         )
         found = update_to(specs)
         self.held_code = self._held_for_retry(state, found.change)
         if self.held_code:
             found = update_to([spec for spec in specs if spec.name not in self.held_code])
         self._agreed.update(found.agreed)
-        behind = others.behind | {name: one.problem for name, one in self.defined.items() if one.problem}
+        self._settled.add(questions[name] for name in questions.keys() & (found.agreed.keys() - found.differing))
+        behind = others.behind | {name: one.problem for name, one in defined.items() if one.problem}
         behind |= {name: f"nothing fills its parameter {param!r}" for name, param in found.waiting.items()}
         behind |= {name: _OTHER_DATA for name in reverted if name in state.dag}
-        problem = "\n".join(
-            f"{name} stays as it is: {one.problem}" for name, one in self.defined.items() if one.problem
-        )
+        problem = "\n".join(f"{name} stays as it is: {one.problem}" for name, one in defined.items() if one.problem)
         held = dict[str, str]()
         seconds = 0.0
         asked = ""
@@ -611,10 +620,10 @@ class LiveGraph(FollowingRun):
         """Propose a change unless that was done before. Returns why it is not applied; "" if it is."""
         change, owner = planned.change, self._connection.owner.id
         notebook = Path(self.notebook).name or self.notebook
-        mine = [p for p in self.feed.state.proposals.values() if p.by == owner and p.follows == notebook]
-        same = next(
-            (p for p in reversed(mine) if graph_updates.content(p.changeset) == graph_updates.content(change)), None
-        )
+        proposals = () if change.empty else self.feed.state.proposals.values()
+        mine = [p for p in proposals if p.follows == notebook and p.by == owner]
+        alike = (p for p in reversed(mine) if p.changeset.nodes.keys() == change.nodes.keys())
+        same = next((p for p in alike if graph_updates.content(p.changeset) == graph_updates.content(change)), None)
         if change.empty:
             proposal = None
             if self._asked is not None:  # the edit was undone
@@ -649,9 +658,8 @@ class LiveGraph(FollowingRun):
 
         The cell of a node from before this kernel may be yet to run, so it counts only if the saved file lacks it."""
         state = self.feed.state
-        lacking = {
-            name: spec for name, spec in state.dag.nodes.items() if name not in self.defined and not part_of(spec)
-        }
+        undefined = (state.dag.nodes[name] for name in dict(state.nodes.items()).keys() - self.defined.keys())
+        lacking = {spec.name: spec for spec in undefined if not part_of(spec)}
         for name in lacking.keys() & self.shell.user_ns.keys():  # after *Take the code*, its variable has the value
             if asked_tasks.is_question(lacking[name]) and not isinstance(self.shell.user_ns.get(name), Node | NodeSpec):
                 del lacking[name]

@@ -98,6 +98,8 @@ class LoadedModules:
     def _left_over(self, before: dict[str, Any], now: dict[str, Any]) -> list[str]:
         """Return the notebook's names for what a reload has replaced, as after `from helpers import clean`."""
         old = {key: value for key, value in before.items() if now.get(key) is not value and not key.startswith("__")}
+        if not old:
+            return []
         code = {id(value) for value in old.values() if _is_code(value)}
         names = ((name, value) for name, value in list(self._names.items()) if not name.startswith("_"))
         return sorted(name for name, value in names if id(value) in code or (name in old and old[name] is value))

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Container, Iterable, Mapping
 from dataclasses import replace
+from itertools import chain
 from typing import TYPE_CHECKING, Any, NoReturn, Protocol
 from weakref import WeakKeyDictionary
 
@@ -13,13 +14,15 @@ from hexdag_lab.core.dag.asked import own_inputs
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.followers import followers
 from hexdag_lab.core.dag.node import Node, NodeSpec
-from hexdag_lab.core.dag.notes import NodeNote, NoteChange
+from hexdag_lab.core.dag.notes import NoteChange
 from hexdag_lab.core.machine.history import revisions_of
 from hexdag_lab.core.machine.state import RunState, Version
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.lab.connection.connection import Connection
 from hexdag_lab.lab.kernel import deleted_cells
 from hexdag_lab.lab.results import awaited_result
+
+from .definitions import DefinedNode
 
 if TYPE_CHECKING:
     from IPython.core.interactiveshell import ExecutionInfo, InteractiveShell
@@ -54,6 +57,7 @@ class AskedQuestion(Node[..., Any]):
         super().__init__(spec.fn, options)
         self.__doc__ = type(self).__doc__
         self._made = spec
+        self._defined = DefinedNode(spec, (self, None))
         self._names = names  # in its brackets
         self._inputs = inputs
         self._run = run
@@ -176,8 +180,7 @@ def has_lost_inputs(state: RunState, question: AskedQuestion) -> bool:
         is_wired = spec is not None and spec.inputs == question.spec.inputs
         return is_wired and question._inputs.items() <= version.inputs.items()
 
-    versions = [version for version in state.versions if version.number >= question._version]
-    return any(map(has_inputs, versions)) and not has_inputs(versions[-1])
+    return not has_inputs(state.versions[-1]) and any(map(has_inputs, state.versions[question._version - 1 :]))
 
 
 def present_inputs(state: RunState, question: AskedQuestion) -> Mapping[str, ValueRef]:
@@ -232,21 +235,20 @@ def _inherited(
 
 
 def with_own_inputs(
-    state: RunState, inputs: Mapping[str, ValueRef], cells: Mapping[str, object]
+    state: RunState, inputs: Mapping[str, ValueRef], cells: Mapping[str, object], settled: Container[str]
 ) -> dict[str, ValueRef]:
     """Return the run's inputs with those of its questions. `cells` has what the notebook defines, by node.
 
-    A question that no cell defines keeps its inputs, since its cell may be yet to run."""
+    A `settled` question keeps its inputs. So does one that no cell defines, since its cell may be yet to run."""
     merged = dict(inputs)
-    for key in state.inputs:
+    for key, stored in state.inputs.items():
         node, dot, _ = key.partition(".")
-        if not dot or not _was_own_input(state, node, key):
+        if not dot or not (node in settled or _was_own_input(state, node, key)):
             continue
-        readers = (spec.name for spec in state.dag.nodes.values() if key in spec.inputs.values())  # as a follow-up is
-        if node in cells and set(readers) <= {node}:
+        if node in cells and _is_given_up(state, cells[node], key):
             merged.pop(key, None)  # it would also fill the parameter of a function that has taken the question's place
         else:
-            merged[key] = state.inputs[key]
+            merged[key] = stored
     for question in cells.values():
         if not isinstance(question, AskedQuestion):
             continue
@@ -263,10 +265,18 @@ def with_copied_notes(change: Changeset, asked: Mapping[str, AskedQuestion]) -> 
     for name in change.added:
         copy = asked[name]._copy if name in asked else None
         if copy is not None and copy.notes:
-            notes[name] = NoteChange(added=tuple(map(NodeNote, copy.notes)))
+            notes[name] = NoteChange(added=copy.notes)
     return replace(change, notes=FrozenDict(notes)) if notes else change
 
 
+def _is_given_up(state: RunState, cell: object, key: str) -> bool:
+    """Whether neither a node's cell takes one of its own inputs any longer, nor another task, as a follow-up does."""
+    if isinstance(cell, AskedQuestion) and key in cell._inputs:
+        return False
+    readers = {name for name, entry in state.dag.entries.items() if key in entry.spec.inputs.values()}
+    return readers <= {key.partition(".")[0]}
+
+
 def _was_own_input(state: RunState, node: str, key: str) -> bool:
-    specs = (revision.spec for revision in revisions_of(state, node))
+    specs = chain([state.dag.nodes.get(node)], (revision.spec for revision in revisions_of(state, node)))
     return any(spec is not None and key in own_inputs(spec).values() for spec in specs)

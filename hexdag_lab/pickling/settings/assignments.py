@@ -140,9 +140,10 @@ class Assignments:
 
     def _search_top_level(self, names: dict[str, Any], runner: str) -> None:
         """Note what the top-level code of the module or notebook with the globals `names` assigns."""
-        self._search_replaced_functions(names, runner)
+        texts = texts_of(names)
+        self._search_replaced_functions(texts, names, runner)
         imported: dict[str, SettingPlace] = {}
-        for text in texts_of(names):
+        for text in texts:
             body = effects.of_text(text, runner == _PROGRAM)
             self._search(body, _SettingsScope(names, {}), runner)
             imported |= body.imports
@@ -153,11 +154,11 @@ class Assignments:
                     local = {chain.root: absolute_place(imported[chain.root], names)}
                     self._note_change(chain, _SettingsScope(names, local), runner)
 
-    def _search_replaced_functions(self, names: dict[str, Any], runner: str) -> None:
+    def _search_replaced_functions(self, texts: list[str], names: dict[str, Any], runner: str) -> None:
         """Search the functions that were called and then defined again, which only the text still has."""
         latest: dict[str, CodeEffects] = {}
         called = []
-        for text in texts_of(names):
+        for text in texts:
             body = effects.of_text(text, runner == _PROGRAM)
             latest |= {function.name: function for function in body.functions}
             called += [latest[call.root] for call in body.calls if call.root in latest and not call.path]

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.wording import counted
-from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.state import RunState, Version
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.core.votes.ballot import Choice
 from hexdag_lab.runtime.publish.receipts import VersionScore
@@ -28,15 +28,16 @@ class VersionRow(NamedTuple):
 
 def versions(state: RunState) -> tuple[VersionRow, ...]:
     """All versions, oldest first."""
-    rows = []
-    for version in state.versions:
-        proposal = state.proposals.get(version.proposal) if version.proposal else None
-        change = proposal.summary if proposal else counted(len(version.dag), "node")
-        votes = _votes(proposal, state) if proposal else ""
-        by = proposal.byline if proposal else version.by
-        reason = clean(masked_words(version.reason), 80)
-        rows.append(VersionRow(version.number, clean(by, 80), change, reason, votes))
-    return tuple(rows)
+    return tuple(version_row(state, version) for version in state.versions)
+
+
+def version_row(state: RunState, version: Version) -> VersionRow:
+    proposal = state.proposals.get(version.proposal) if version.proposal else None
+    change = proposal.summary if proposal else counted(len(version.dag), "node")
+    votes = _votes(proposal, state) if proposal else ""
+    by = proposal.byline if proposal else version.by
+    reason = clean(masked_words(version.reason), 80)
+    return VersionRow(version.number, clean(by, 80), change, reason, votes)
 
 
 def objective_column(scores: Mapping[int, VersionScore]) -> tuple[str, dict[int, str]]:

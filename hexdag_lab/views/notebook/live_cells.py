@@ -102,9 +102,10 @@ class LiveCells:
                 yield f"{name} waits: nothing fills its parameter {param!r}"
         for name in sync.undefined:
             yield f"no cell defines {name}; it stays in the graph, and {self._run}.remove({name!r}) removes it"
-        for name, spec in sorted(view.dag.nodes.items()):
-            if name in sync.proposed and name not in self._displays.offers.nodes(view.state):
-                yield f"{name} is in the run, and no cell defines it. To keep it here, copy this:\n{_as_cell(spec)}"
+        for name in sync.proposed:
+            if name in view.dag and name not in self._displays.offers.nodes(view.state):
+                cell = _as_cell(view.dag.nodes[name])
+                yield f"{name} is in the run, and no cell defines it. To keep it here, copy this:\n{cell}"
         for text in sync.dropped:
             yield f"{text} changes nothing, because it returns a new node; assign the result, as in wired = {text}"
         for name in sync.rewritten:

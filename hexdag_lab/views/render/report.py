@@ -55,6 +55,8 @@ from .svg import run_svg
 from .versions import version_pair
 
 MOST_FRAMES = 1500  #: positions of the slider
+MAX_DRAWN_NODES = 20_000  #: in all frames together. A graph that grows by many small changes gets fewer frames
+MIN_FRAMES = 50
 MOST_PAIRS = 50  #: pairs of versions that are drawn, the latest ones
 MOST_FAILURES = 20
 MOST_MAPS = 10  #: whose first items are listed
@@ -216,7 +218,7 @@ def _frames(
 ) -> tuple[list[dict[str, Any]], RunState]:
     """A frame for each position of the slider: the graph's messages, the header, and changed cards and results."""
     stream, state, frames = Stream(), RunState(), list[dict[str, Any]]()
-    step = max(1, -(-len(events) // MOST_FRAMES))
+    step = max(1, -(-len(events) // _count_frames(events)))
     shown: list[int] = []
     for number, event in enumerate(events, 1):
         state = evolve(state, event)
@@ -239,6 +241,16 @@ def _frames(
             frame["results"] = changed
         frames.append(frame)
     return frames, state
+
+
+def _count_frames(events: Sequence[AnyEvent]) -> int:
+    """Return the most positions of the slider. Each change draws the whole graph again, and lists all cards."""
+    changes = [event.proposal.changeset for event in events if isinstance(event, ev.ProposalMade)]
+    size = sum(len(change.added) for change in changes)
+    drawings = 2 * sum(not change.empty for change in changes)  # with the open change, and after it
+    if size * drawings <= MAX_DRAWN_NODES:
+        return MOST_FRAMES
+    return min(MOST_FRAMES, max(MIN_FRAMES, MAX_DRAWN_NODES // size))
 
 
 def _steps(state: RunState, diffs: _Diffs) -> list[dict[str, Any]]:

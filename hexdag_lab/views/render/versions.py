@@ -11,9 +11,9 @@ from hexdag_lab.views.model.page_data import VersionPair, VersionSide
 
 def version_pair(state: RunState, old: int, new: int) -> VersionPair:
     """Return who made two versions, and what differs between them."""
-    rows = outcomes.versions(state)
     sides = []
-    for row in (rows[old - 1], rows[new - 1]):
+    for number in (old, new):
+        row = outcomes.version_row(state, state.versions[number - 1])
         about = " · ".join(filter(None, (row.by, row.change, row.reason, row.votes)))
         sides.append(VersionSide(number=row.number, about=about))
     return {

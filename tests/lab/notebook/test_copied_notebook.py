@@ -68,6 +68,13 @@ def test_a_copy_runs_the_corrected_code_on_its_own_data_without_a_model(open_not
     assert not shown["is_checked"]
 
 
+def test_a_note_from_before_a_rewritten_question_stays_the_older_one(open_notebook):
+    open_notebook("march", MARCH, SOLD, steer(NOTE), f"{SOLD} now", "sold.result()")
+    april = open_notebook("april", APRIL, f"{SOLD} now")
+    assert (april.get("sold.result()"), april.calls()) == (220, 0)
+    assert [note.get("is_older") for note in finding(april)["notes"]] == [True]
+
+
 def test_a_copy_goes_on_like_any_answer(open_notebook):
     open_notebook("march", MARCH, SOLD, steer(NOTE))
     open_notebook("april", APRIL, SOLD, "sold.result()")
@@ -153,7 +160,7 @@ def test_under_another_policy_the_vote_on_the_question_shows_the_copied_code(ope
     april = open_notebook("april", live, APRIL, SOLD, "pass")
     assert "return int(sales.units.max())" in april.get("lab.inbox()[0].diff")
     april.cell("lab.inbox()[0].vote('marie', 'approve')")
-    assert (april.get("sold.result()"), april.calls()) == (220, 0)
+    assert (april.get("sold.result()"), finding(april)["tries"]) == (220, 0)
 
 
 def test_a_removed_question_and_a_deleted_run_give_no_copy(open_notebook):

@@ -31,7 +31,7 @@ from hexdag_lab.core.machine.queues.table import graph_of, queue_of
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Check, Effect, Proposal, ProposalState
 from hexdag_lab.core.runs.budget import Budget
-from hexdag_lab.core.runs.inputs import inputs_after
+from hexdag_lab.core.runs.inputs import inputs_after, possible_readers
 from hexdag_lab.core.runs.plan import Plan, plan
 from hexdag_lab.core.runs.run import SETTLED
 from hexdag_lab.core.votes.agent import EXECUTOR, Seat
@@ -111,8 +111,8 @@ def _input_checks(state: RunState, rebased: Changeset) -> list[Check]:
     if state.queue is not None and state.queue.terms.source not in target:
         inputs = inputs.updated({state.queue.terms.source: NOTHING})
     affected_nodes = {*rebased.added, *rebased.changed, *(down for _, down in rebased.edges)}
-    if rebased.inputs:  # any node may read an input of the run
-        affected_nodes = set(target)
+    if rebased.inputs:
+        affected_nodes.update(possible_readers(target, rebased.inputs))
     entries = [target.entries[name] for name in sorted(affected_nodes) if name in target.entries]
     failures = [failure for entry in entries for failure in _input_failures(entry, target, inputs)]
     return failures or [Check("inputs", True, "every required parameter is filled")]

@@ -8,6 +8,7 @@ from itertools import groupby
 from statistics import fmean
 from typing import NamedTuple
 
+from hexdag_lab.core.base.persistent.overlay import LayeredMap
 from hexdag_lab.core.base.speedups import last_answer
 from hexdag_lab.core.base.wording import listed, natural
 from hexdag_lab.core.dag.dag import Dag, Entry
@@ -44,24 +45,52 @@ class NodeOrigin(NamedTuple):
     changes: tuple[tuple[int, str], ...] = ()  #: version and author of each later change, if others have made any
 
 
+class _Stage(NamedTuple):
+    """The sources of one version, and the `order` of the latest proposal until then."""
+
+    dag: Dag
+    sources: LayeredMap[NodeOrigin]
+    order: int
+
+
+_stages: tuple[
+    _Stage, ...
+] = ()  # of the run that was drawn last, since screens and reports ask for version after version
+
+
 def sources_in(state: RunState, version: int) -> dict[str, NodeOrigin]:
     """Return the source of each node of a version. Versions alone are enough, so old journals get boxes too."""
-    first = state.versions[0]
-    sources = dict(first_sources(first.dag))
-    order = 0
-    for before, after in zip(state.versions[: version - 1], state.versions[1:version], strict=True):
-        if after.proposal:
-            order = number_of(state, after.proposal)
-        entries = list(after.dag.entries.diff(before.dag.entries))
-        if added := [name for name, entry, old in entries if entry and not old]:
-            sources |= sources_of(after.dag, added, _version_origin(state, after, order))
-        for name, entry, old in entries:
-            if entry and old and _does_otherwise(entry, old):
-                sources[name] = _with_change(state, sources[name], after)
+    sources = dict(_stage_of(state, version).sources.items())
     for name, nodes in state.versions[version - 1].subgraphs.items():
         origin = _subgraph_origin(name, sources[nodes[0]].origin)
         sources |= {node: sources[node]._replace(origin=origin) for node in nodes}
     return sources
+
+
+def _stage_of(state: RunState, version: int) -> _Stage:
+    global _stages
+    stages = list(_stages[:version])
+    if not stages or stages[-1].dag is not state.versions[len(stages) - 1].dag:
+        first = state.versions[0].dag
+        stages = [_Stage(first, LayeredMap(first_sources(first)), 0)]
+    elif len(stages) == version:
+        return stages[-1]
+    for after in state.versions[len(stages) : version]:
+        stages.append(_next_stage(state, stages[-1], after))
+    _stages = tuple(stages)
+    return stages[-1]
+
+
+def _next_stage(state: RunState, before: _Stage, after: Version) -> _Stage:
+    order = number_of(state, after.proposal) if after.proposal else before.order
+    entries = list(after.dag.entries.diff(before.dag.entries))
+    sources = {}
+    if added := [name for name, entry, old in entries if entry and not old]:
+        sources = sources_of(after.dag, added, _version_origin(state, after, order))
+    for name, entry, old in entries:
+        if entry and old and _does_otherwise(entry, old):
+            sources[name] = _with_change(state, before.sources[name], after)
+    return _Stage(after.dag, before.sources.update(sources), order)
 
 
 def _does_otherwise(entry: Entry, old: Entry) -> bool:

@@ -420,7 +420,9 @@ class Differ:
         secrets = {}
         for name, value in own_data(spec).items():
             if is_task(spec) and isinstance(value, str):
-                words = masked_words(value) if self._is_owners(name, value) else masked_for_review(value)
+                words = masked_for_review(value)
+                if words != masked_words(value) and self._is_owners(name, value):  # that searches all proposals
+                    words = masked_words(value)
                 if words != value:
                     secrets[name] = words
             elif (safe := masked(name, value)) is not value and self._is_owners(name, value):

@@ -76,6 +76,12 @@ def _wrapped_by(text: str) -> str:
     return _without_spaces("".join(filter(None, map(python_in_magic, statements))))
 
 
+@lru_cache(maxsize=8192)
+def is_foreign(text: str) -> bool:
+    """Whether a cell is only a magic without Python in it, such as `%%ask` or `%%bash`."""
+    return text.startswith("get_ipython().run_cell_magic(") and len(body_of(text)) == 1 and not _wrapped_by(text)
+
+
 def python_in_magic(tree: ast.stmt) -> str | None:
     """Return the Python in a cell such as `%%time`, which IPython keeps as a call; None for any other statement."""
     match tree:

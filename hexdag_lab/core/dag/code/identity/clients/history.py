@@ -30,7 +30,7 @@ from hexdag_lab.core.dag.code.syntax import (
     single_imports,
 )
 
-from .cells import past_cells, python_in_magic
+from .cells import is_foreign, past_cells, python_in_magic
 
 #: Methods that configure their object. Any other is taken to use it, as `invoke` and `create` do.
 _CONFIGURING = re.compile(
@@ -208,7 +208,7 @@ def texts_of(names: dict[str, Any]) -> list[str]:
     cells = past_cells(names)
     if cells is None:
         return [_file_text(names)]
-    latest_first = dict.fromkeys(cell.text for cell in reversed(cells))
+    latest_first = dict.fromkeys(cell.text for cell in reversed(cells) if not is_foreign(cell.text))
     return list(reversed(latest_first))
 
 

@@ -1,0 +1,19 @@
+"""Which findings may differ between two moments of a run, so that a notebook draws only those cells again."""
+
+from __future__ import annotations
+
+from hexdag_lab.runtime.publish.run_view import RunView
+
+
+def changed_findings(before: RunView, now: RunView) -> set[str] | None:
+    """Return the nodes that have changed, or that a changed proposal concerns, and those below. None stands for all."""
+    old, new = before.state, now.state
+    if (old.seats, old.policy, old.finished, before.behind) != (new.seats, new.policy, new.finished, now.behind):
+        return None
+    names = {name for name, _, _ in new.nodes.diff(old.nodes)}
+    if new.dag is not old.dag:
+        names.update(name for name, _, _ in new.dag.entries.diff(old.dag.entries))
+    for _, proposal, _ in new.proposals.diff(old.proposals):
+        if proposal is not None:
+            names.update(proposal.changeset.touches, [proposal.node] if proposal.node else [])
+    return names | new.dag.below(*(name for name in names if name in new.dag))
