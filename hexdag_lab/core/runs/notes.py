@@ -6,6 +6,7 @@ replay. Any other look gets all notes.
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import NamedTuple
 
 from hexdag_lab.core.base.frozen import FrozenDict
@@ -105,7 +106,7 @@ class NodeNotes(NamedTuple):
     def changed(self, change: NoteChange, by: str, version: int) -> NodeNotes:
         """Return the record after a change that `by` has made in a version."""
         kept = tuple(note for note in self.given if note not in change.dropped)
-        added = (note if note.version else NodeNote(note.text, by, version) for note in change.added)
+        added = (note if note.version else replace(note, by=by, version=version) for note in change.added)
         given = (*kept, *(note for note in added if note not in kept))
         if self.has_read_any(change.dropped):
             return NodeNotes(given)

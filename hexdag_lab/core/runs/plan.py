@@ -23,7 +23,7 @@ from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.notes import NoteChange, how_to_look
 from hexdag_lab.core.dag.structure.levels import reached
 
-from .inputs import taken_by_parameter
+from .inputs import possible_readers, taken_by_parameter
 from .run import PASSED, SETTLED, NodeRecord, NodeState, is_set_by_hand
 
 _DEFAULT_HANDLING = Handling()
@@ -296,7 +296,8 @@ class _Planner:
             if upstream in new:
                 names.update(new.dependents(upstream))
         if changeset.inputs:
-            names.update(name for name, entry in new.entries.items() if taken_by_parameter(entry, changeset.inputs))
+            entries = possible_readers(new, changeset.inputs)
+            names.update(name for name, entry in entries.items() if taken_by_parameter(entry, changeset.inputs))
         return names
 
     def finish(self, implied_reruns: tuple[str, ...]) -> Plan:

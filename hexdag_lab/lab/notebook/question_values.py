@@ -10,9 +10,9 @@ from types import ModuleType
 from typing import Any, NamedTuple
 
 from hexdag_lab.core.base.errors import HexdagError, Refused, SchemaError
-from hexdag_lab.core.dag.asked import own_inputs
 from hexdag_lab.core.dag.code.identity.live_objects import is_live
 from hexdag_lab.core.dag.node import Node, NodeSpec
+from hexdag_lab.core.dag.tasks import ESCAPED_INPUTS
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.runtime.artifacts.shipping import Shipping
@@ -70,8 +70,8 @@ def _why_unfit(value: Any) -> tuple[str, str] | None:
 def kept_value(shipping: Shipping, state: RunState, name: str, taken: TakenValue) -> ValueRef:
     """Store the value that the question `name` takes, unless a question has taken an equal one from that variable."""
     variable, value, digest = taken
-    specs = sorted(state.dag.nodes.values(), key=lambda spec: spec.name != name)
-    keys = (own_inputs(spec).get(variable, "") for spec in specs)
+    suffix = f".{ESCAPED_INPUTS.get(variable, variable)}"
+    keys = [name + suffix, *(key for key in state.inputs if key.endswith(suffix))]
     earlier = dict.fromkeys(state.inputs[key] for key in keys if key in state.inputs)
     for kept in (*_former_result(state, variable), *earlier):
         if _stored_digest(shipping, kept) == digest and shipping.renew(kept):

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import secrets
 import threading
-from collections.abc import Mapping
 from contextlib import suppress
 from functools import partial
 from html import escape
@@ -19,13 +18,13 @@ from weakref import WeakKeyDictionary
 from IPython.display import DisplayHandle, publish_display_data
 
 from hexdag_lab.core.base.errors import HexdagError
-from hexdag_lab.core.machine.explain.outdated import outdated
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.run import SETTLED
 from hexdag_lab.lab import Run, waiting
 from hexdag_lab.lab.kernel import current_shell, in_kernel
 from hexdag_lab.lab.run import file_comparer, reopener
 from hexdag_lab.runtime.publish.run_view import RunView
+from hexdag_lab.views.model.changed_findings import changed_findings
 from hexdag_lab.views.model.finding import finding_of
 from hexdag_lab.views.model.question_cell import why_not_asked
 from hexdag_lab.views.model.study_data import SavedPicture
@@ -102,11 +101,11 @@ class _QuestionCell:
     """The outputs of one execution of a question's cell."""
 
     def __init__(self, view: RunView, name: str) -> None:
-        self._name = name
+        self.name = name
         self._css_class = "hexdag-question"
         self._handle = DisplayHandle()
         self._widget: QuestionWidget | None = None
-        self._drawn_from: object = None
+        self.is_at_rest = False  # whether its question had ended at the last update
         self._picture = self._draw(view)
 
     def show_view(self, run: Run, source: str, variables: dict[str, object]) -> None:
@@ -116,9 +115,7 @@ class _QuestionCell:
             return
         self._css_class += f"-{secrets.token_hex(4)}"  # its rule holds for all notebooks of a page
         self._picture["css_class"] = self._css_class
-        self._widget = QuestionWidget(
-            run, self._name, source=source, variables=variables, picture=lambda: self._picture
-        )
+        self._widget = QuestionWidget(run, self.name, source=source, variables=variables, picture=lambda: self._picture)
         view = {"version_major": 2, "version_minor": 0, "model_id": self._widget.model_id}
         publish_display_data({"text/plain": "", _WIDGET: view})
         self._picture = self._draw(run.view)
@@ -129,14 +126,10 @@ class _QuestionCell:
     def send_picture(self) -> None:
         self._handle.update(self._bundle(), raw=True)
 
-    def update(self, view: RunView, outdated_nodes: Mapping[str, str]) -> bool:
+    def update(self, view: RunView) -> bool:
         """Bring both outputs up to date. Return whether the picture was sent."""
-        state = view.state
-        rec = state.nodes.get(self._name)
-        basis = rec, state.version, state.open, state.status, outdated_nodes.get(self._name)
-        if rec is not None and rec.state in SETTLED and not state.open and basis == self._drawn_from:
-            return False  # most cells of a notebook are at rest while one question is worked on
-        self._drawn_from = basis
+        rec = view.state.nodes.get(self.name)
+        self.is_at_rest = rec is not None and rec.state in SETTLED
         before = self._picture
         self._picture = self._draw(view)
         if self._picture != before:
@@ -150,10 +143,10 @@ class _QuestionCell:
             self._widget.close()
 
     def _draw(self, view: RunView) -> SavedPicture:
-        text = why_not_asked(view.state, self._name)
+        text = why_not_asked(view.state, self.name)
         html = escape(text)
         if not text:
-            finding = finding_of(view, self._name)
+            finding = finding_of(view, self.name)
             if finding["state"] == "working" and self._widget is not None:  # it has each step
                 finding["text"] = f"{finding['agent']} is at work"
             finding["cost"] = ""  # nbval compares the picture with that of another run
@@ -175,6 +168,7 @@ class _Follower:
         self._is_headless = is_headless
         self._cells: dict[str, _QuestionCell] = {}  # by the id of the notebook's cell
         self._maybe_lost: set[_QuestionCell] = set()
+        self._view: RunView | None = None  # at the last update
         self._lock = threading.Lock()
         self._updates = Updates(lambda _: None, lambda _: self._update())
         self._updates.do(partial(self._updates.follow, self._feed, file_comparer(run)))
@@ -197,8 +191,13 @@ class _Follower:
     def _update(self) -> None:
         with self._lock, suppress(HexdagError):  # the lab is closed, or the run deleted
             view = self._reopen().view
-            outdated_nodes = outdated(view.state, view.behind)
-            self._maybe_lost.update([cell for cell in self._cells.values() if cell.update(view, outdated_nodes)])
+            changed = None if self._view is None else changed_findings(self._view, view)
+            for cell in self._cells.values():
+                # Most cells of a notebook are at rest while one question is worked on.
+                is_due = changed is None or cell.name in changed or not cell.is_at_rest
+                if is_due and cell.update(view):
+                    self._maybe_lost.add(cell)
+            self._view = view
 
     def _after_cell(self, _: object) -> None:
         """Send the latest pictures from within a cell, because nbclient drops what arrives between two."""
