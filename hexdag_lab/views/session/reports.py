@@ -29,7 +29,8 @@ def report_of(run: Run, viewer: str) -> str:
         standings = lab_of(run).standings(run.agents)
     except Damaged:  # trust is earned over all runs, but another's journal must not cost this one its report
         standings = {}
-    return report(run.events(), run.log(), standings, viewer, view=run.view, code=export_code(run).text)
+    code, marks = export_code(run).text, run.feed.file_marks
+    return report(run.events(), run.log(), standings, viewer, view=run.view, code=code, file_marks=marks)
 
 
 def report_or_error(run: Run | None, viewer: str) -> str:

@@ -15,7 +15,7 @@ from .asking_kit import PATIENCE, team  # noqa: F401
 pytestmark = [*COMPUTES, pytest.mark.slow]
 MOMENT = "%%ask first(sales)\nCompute <__import__('datetime').datetime.now().timestamp()>"
 CONSTANT = "%%ask first(sales)\nCompute <min(sum(sales), __import__('datetime').date.today().year)>"
-LARGE = "%%ask first(sales)\nCompute <list(range(100 * min(2000, __import__('datetime').date.today().year)))>"
+LARGE = "%%ask first(sales)\nCompute <list(range(100 * min(2000, __import__('datetime').date.today().year))) + sales>"
 BELOW = "%%ask second(first)\nCompute <str(first)[:30]>"
 LAST = "%%ask third(second)\nCompute <second + '!'>"
 
