@@ -28,8 +28,10 @@ from hexdag_lab.core.machine.proposals.answer_reviews import answer_in
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.runs.failure import Failure
+from hexdag_lab.core.runs.files import FileMarks
 from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.core.runs.value import ValueRef
+from hexdag_lab.runtime.publish.feed import with_marks
 from hexdag_lab.runtime.publish.receipts import VersionScores
 from hexdag_lab.runtime.publish.run_view import RunView
 from hexdag_lab.serialization.preview import Preview, fitted, size_of
@@ -77,6 +79,7 @@ def report(
     *,
     view: RunView | None = None,
     code: str = "",
+    file_marks: FileMarks = (),
 ) -> str:
     """Render the report of a run as one HTML page.
 
@@ -87,6 +90,7 @@ def report(
         viewer: The agent who reads it, which matters for sealed ballots.
         view: The run, to read the previews of its results. Without it, the report has none.
         code: The last version as a module.
+        file_marks: The changes of files that the events lack.
 
     Returns:
         The text of the file.
@@ -98,6 +102,7 @@ def report(
     results, diffs = None if view is None else ReportResults(view), _Diffs()
     cards = _Cards(viewer, diffs)
     frames, state = _frames(events, cards, results)
+    state = with_marks(state, file_marks)
     history = json.dumps({"frames": frames, "cards": cards.all}, separators=(",", ":"))
     failed = sorted(name for name, rec in state.nodes.items() if rec.state is NodeState.FAILED)[:MOST_FAILURES]
     labels = run_panel.labels(state, {} if view is None else view.in_state(state).metrics)
