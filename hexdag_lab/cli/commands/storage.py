@@ -56,6 +56,7 @@ def add(commands: Commands) -> None:
     du = commands.add("du", _du, "show what uses the lab's disk space")
     prune = commands.add("prune", _prune, "drop results of old versions, and data of ended studies")
     prune.add_argument("run", nargs="*", help="the ids of the runs; default: all runs of the store")
+    prune.add_argument("--inputs", action="store_true", help="also drop their inputs, so that no revert can go there")
     for command in (du, prune):
         command.add_argument(
             "--keep",
@@ -209,7 +210,7 @@ def _du(options: argparse.Namespace) -> None:
     must_exist(options.store)
     found = asyncio.run(work())
     rows: list[tuple[str, ...]] = [("run", "versions", "current", "replaced", "other", "journal")]
-    rows += [(run, str(versions), *map(size, sizes)) for run, versions, *sizes, _ in found.runs]
+    rows += [(run, str(versions), *map(size, sizes)) for run, versions, *sizes, _, _ in found.runs]
     width = max(len(row[0]) for row in rows)
     for first, *others in rows:
         print(first.ljust(width), *(cell.rjust(9) for cell in others))
@@ -217,9 +218,11 @@ def _du(options: argparse.Namespace) -> None:
     print(f"\nblobs take {size(found.blobs)}{store}")
     if found.histories:
         print(f"{size(found.histories)} of the blobs are the histories of files")
+    keep = "" if options.keep == KEEP else f" --keep {options.keep}"
     if replaced := sum(run.replaced for run in found.runs):
-        keep = "" if options.keep == KEEP else f" --keep {options.keep}"
         print(f"`hexdag-lab prune{keep}` frees the {size(replaced)} of replaced results")
+    if inputs := sum(run.old_inputs for run in found.runs):
+        print(f"`hexdag-lab prune{keep} --inputs` frees the {size(inputs)} of replaced inputs, for good")
     if data := sum(run.study_data for run in found.runs):
         print(
             f"`hexdag-lab prune` frees the {size(data)} of data of ended studies; evidence stays, but none can reopen"
@@ -234,7 +237,7 @@ def _prune(options: argparse.Namespace) -> int:
         for run in ids:
             try:
                 refuse_study(run)
-                disk.mark_pruned(connection, run, options.keep, options.by or lab.owner.id)
+                disk.mark_pruned(connection, run, options.keep, options.by or lab.owner.id, inputs=options.inputs)
                 pruned.append(run)
             except (Refused, SchemaError) as error:  # such as the run of somebody else; the others are still pruned
                 print(f"hexdag-lab: {error}", file=sys.stderr)

@@ -324,6 +324,7 @@ class ResultsPruned(Event):
         results: Their digests.
         blobs: The blobs that the run no longer needs.
         is_data: Whether they are the inputs of a file's ended study instead.
+        are_inputs: Whether they are inputs that only those versions had.
     """
 
     by: str
@@ -331,6 +332,7 @@ class ResultsPruned(Event):
     results: tuple[str, ...]
     blobs: tuple[str, ...]
     is_data: bool = False
+    are_inputs: bool = False
 
 
 @record

@@ -384,6 +384,7 @@ class Prune(_Order):
 
     keep: int
     study_data: bool = False  #: whether its studies have ended, so that their copies of a file's data go too
+    inputs: bool = False  #: whether the inputs of those versions go too
 
 
 @record

@@ -200,7 +200,7 @@ class BlobPlace:
             _log.warning("no blobs are copied from the lab's old location: %s", error)
             return
         with suppress(HexdagError):  # if a journal cannot be read, any blob may be in use
-            there &= await blob_collection.names_in(self._store, Journal(self._store, old))
+            there &= await blob_collection.names_in(self._store, Journal(self._store, old), old)
         if there:
             text = "copying %d blobs from %s to the lab's new location, %s; delete the old one if no other lab uses it"
             _log.warning(text, len(there), old.where, getattr(self.blobs, "where", self.blobs))

@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 
 from hexdag_lab.core.base.errors import Refused, StoreUnavailable
 from hexdag_lab.core.base.wording import size
+from hexdag_lab.core.machine.execution.old_inputs import prunable_old_inputs
 from hexdag_lab.core.machine.execution.pruning import blobs_in, has_pruned_inputs, prunable
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.studies.file_data import prunable_data
@@ -38,22 +39,24 @@ STORED_WITHIN = 30.0  #: seconds to wait for results that workers are still writ
 SETTLE = 2.0  #: seconds in which a process that has written a value also sends its command
 
 
-def prune(connection: Connection, run: str, keep: int, by: str) -> int:
+def prune(connection: Connection, run: str, keep: int, by: str, *, inputs: bool = False) -> int:
     """Prune a run, and return the freed bytes."""
-    mark_pruned(connection, run, keep, by)
+    mark_pruned(connection, run, keep, by, inputs=inputs)
     return collect(connection, f"run {run} is pruned")
 
 
-def mark_pruned(connection: Connection, run: str, keep: int, by: str) -> None:
-    """Journal which results of a run are pruned. `collect` then frees their blobs."""
+def mark_pruned(connection: Connection, run: str, keep: int, by: str, *, inputs: bool = False) -> None:
+    """Journal which results of a run are pruned, and which `inputs`. `collect` then frees their blobs."""
     if type(keep) is not int or keep < 1:
         raise ValueError(f"keep must be the number of recent versions whose results to keep, at least 1, not {keep!r}")
+    if type(inputs) is not bool:  # a list of names would drop all of them
+        raise TypeError(f"inputs must be True or False, not {inputs!r}; True drops all inputs of old versions")
     _storage(connection)
     _await_writes(connection, run)
     connection.unread.load(lambda id_, version: id_ == run and version <= connection.feed(run).state.version - keep)
     holders = connection.run(_holders_of_data(_storage(connection), run))
     for id_ in holders or [run]:  # the run first: from then on, nobody can reopen a study
-        while _asked(connection, id_, store_schema.PruneRun(by, keep, study_data=bool(holders))):
+        while _asked(connection, id_, store_schema.PruneRun(by, keep, study_data=bool(holders), inputs=inputs)):
             pass
         if connection.feed(id_).state.started:
             connection.read(id_)
@@ -164,6 +167,7 @@ class RunUsage(NamedTuple):
         other: Results that pruning keeps, inputs, code, previews, and archived events.
         journal: Its events in the store.
         study_data: The part of `other` that pruning frees, because a file's study has ended.
+        old_inputs: The part of `other` that pruning frees with `inputs=True`.
     """
 
     run: str
@@ -173,6 +177,7 @@ class RunUsage(NamedTuple):
     other: int
     journal: int
     study_data: int = 0
+    old_inputs: int = 0
 
 
 class LabUsage(NamedTuple):
@@ -192,6 +197,7 @@ class _Names(NamedTuple):
     other: set[str]
     journal: int
     study_data: set[str]
+    old_inputs: set[str]
 
 
 async def usage(storage: LabStorage, keep: int) -> LabUsage:
@@ -208,12 +214,12 @@ async def usage(storage: LabStorage, keep: int) -> LabUsage:
     histories = take(await names_in_histories(storage.store))
     take(await names_outside_runs(storage.store))
     data = {run: take(names.study_data) for run, names in runs.items()}
-    rows = [
-        RunUsage(
-            run, names.versions, current[run], take(names.replaced), other[run] + data[run], names.journal, data[run]
-        )
-        for run, names in runs.items()
-    ]
+    inputs = {run: take(names.old_inputs) for run, names in runs.items()}
+    rows = []
+    for run, names in runs.items():
+        rest = other[run] + data[run] + inputs[run]
+        replaced = take(names.replaced)
+        rows.append(RunUsage(run, names.versions, current[run], replaced, rest, names.journal, data[run], inputs[run]))
     return LabUsage(rows, sum(sizes.values()), total, _file_size(storage.place.url), histories)
 
 
@@ -226,12 +232,13 @@ async def _names(storage: LabStorage, run: str, ids: list[str], keep: int) -> _N
         state = RunState()
     replaced, other, size = set(prunable(state, keep).blobs), set[str](), 0
     for id_ in (id_ for id_ in ids if parent_of(id_) == run):
-        other |= await names_in_run(store, journal, id_) - (replaced if id_ == run else set())
+        other |= await names_in_run(store, journal, storage.blobs, id_) - (replaced if id_ == run else set())
         archived = (await journal.archive(id_)).archive.seq
         size += sum(len(row.data) for row in await journal.rows(id_, archived))
     data = set(prunable_data(state).blobs) if await _holders_of_data(storage, run) else set()
     current = blobs_in(rec.result for rec in state.nodes.values())
-    return _Names(state.version, current, replaced, other - data, size, data)
+    inputs = set(prunable_old_inputs(state, keep).blobs)
+    return _Names(state.version, current, replaced, other - data - inputs, size, data, inputs)
 
 
 def _file_size(url: str) -> int | None:

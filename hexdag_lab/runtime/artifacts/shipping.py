@@ -279,7 +279,14 @@ class Shipping:
 
         A spec that was taken from a run or a proposal keeps the code that it has there. The others get the code that
         their functions have now.
+
+        Raises:
+            Refused: If it gives an input a value that is no longer stored.
         """
+        for name, value in changeset.inputs.items():
+            if isinstance(value, ValueRef) and not self.renew(value):  # the change was made before a `prune`
+                text = f"this change cannot be made: its data for {name} were pruned"
+                raise Refused(text, rule="pruned-input", fix="give that value again; in a notebook, run its cell")
         new_specs = {name: change.new for name, change in changeset.nodes.items() if change.new is not None}
         shipped_specs = self._with_kept_code(new_specs)
         other_names = [name for name in new_specs if name not in shipped_specs]

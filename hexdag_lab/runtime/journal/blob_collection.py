@@ -2,7 +2,7 @@
 
 A blob is in use if its name occurs anywhere in the journals and archives of all runs, in drafts, in the histories
 of files, or in waiting commands, unless that journal has given it up since. To be safe, every text that looks like a
-name counts.
+name counts. So do the names inside the try that an agent may still propose as its answer.
 
 A blob is written before a journal names it. So an unused one is kept for a grace period, unless it was *released*: a
 person has pruned it or deleted its run, or its experiment has lost, and nobody has written it since the last row that
@@ -31,6 +31,7 @@ from .file_journal import read_index
 from .journal import Journal, drafts_of, rows_of
 from .missing_blobs import dropped_by, poll_copy_in, rows_of_old_polls
 from .run_list import all_deletions, listed_runs
+from .tried_results import standing_tries
 
 GRACE = 24 * 3600.0  #: seconds for which an unused blob stays, by default
 _NAME = re.compile(rb"(?<![0-9a-f])[0-9a-f]{64}(?![0-9a-f])")
@@ -57,19 +58,25 @@ def names_of(texts: Iterable[bytes]) -> set[str]:
     return {name.decode() for text in texts for name in _NAME.findall(text)}
 
 
-def names_in_journal(rows: Iterable[bytes], released: dict[str, float] | None = None) -> set[str]:
+def names_in_journal(
+    rows: Iterable[bytes], released: dict[str, float] | None = None, *, blobs: Blobs | None = None
+) -> set[str]:
     """All possible names of the blobs that one journal still uses.
 
-    `released` gets those that it has given up, each with the time of the last row that used it."""
+    `released` gets those that it has given up, each with the time of the last row that used it. Only with
+    `blobs` does it find the results of tries."""
     last = dict[str, bytes]()
     rows = list(rows)
     old_polls = rows_of_old_polls(rows)
-    for row in (row for position, row in enumerate(rows) if position not in old_polls):
+    tries = {} if blobs is None else standing_tries(rows, blobs)
+    for position, row in enumerate(rows):
+        if position in old_polls:
+            continue
         dropped = dropped_by(row)
         for name in dropped if released is not None else ():
             if name in last and released is not None:
                 released[name] = max(released.get(name, 0.0), time_of(last[name]))
-        last |= dict.fromkeys(names_of([row]), row)
+        last |= dict.fromkeys(names_of([row, tries.get(position, b"")]), row)
         for name in dropped:
             last.pop(name, None)
     copies = list(filter(None, map(poll_copy_in, rows)))
@@ -84,20 +91,22 @@ def time_of(row: bytes) -> float:
         return 0.0
 
 
-async def names_in(store: Store, journal: Journal, released: dict[str, float] | None = None) -> set[str]:
+async def names_in(store: Store, journal: Journal, blobs: Blobs, released: dict[str, float] | None = None) -> set[str]:
     """All possible names of blobs in a store. Raises `StoreUnavailable` if something cannot be read."""
     found = await names_outside_runs(store)  # first, because a command that is answered meanwhile is in a journal
     for run in await listed_runs(store):
-        found |= await names_in_run(store, journal, run, released)
+        found |= await names_in_run(store, journal, blobs, run, released)
     return found
 
 
-async def names_in_run(store: Store, journal: Journal, run: str, released: dict[str, float] | None = None) -> set[str]:
+async def names_in_run(
+    store: Store, journal: Journal, blobs: Blobs, run: str, released: dict[str, float] | None = None
+) -> set[str]:
     """All possible names of the blobs that a run uses."""
     values = [await store.get(key) for key in (store_schema.archive(run), store_schema.moved_code(run))]
     rows = [row.data for row in await journal.rows(run)]
     named = names_of(value.data for value in values if value is not None)
-    return named | await asyncio.to_thread(names_in_journal, rows, released)
+    return named | await asyncio.to_thread(names_in_journal, rows, released, blobs=blobs)
 
 
 async def names_outside_runs(store: Store) -> set[str]:
@@ -150,7 +159,7 @@ async def swept(
         before = {name: blob for name, blob in before.items() if name in only}
     named, released, lists = set[str](), dict[str, float](), dict[str, dict[str, float]]()
     for store, journal in stores:
-        named |= await names_in(store, journal, released)
+        named |= await names_in(store, journal, blobs, released)
         for name in {one.released for one in await all_deletions(store)} & before.keys():
             lists[name] = await asyncio.to_thread(_released, blobs, name)
     for name, at in (item for values in lists.values() for item in values.items()):

@@ -103,7 +103,9 @@ async def exported(
         journals.append(study.rows)
         parts[f"{id_}/journal"] = packed([row.data for row in study.rows])
         parts[f"{id_}/chain"], parts[f"{id_}/summary"] = packed(study.links), study.summary or b"{}"
-    names = {name for one in journals for name in names_in_journal(row.data for row in one)}
+    names = set[str]()
+    for one in journals:
+        names |= await asyncio.to_thread(names_in_journal, [row.data for row in one], blobs=blobs)
     named = await asyncio.to_thread(lambda: sorted(filter(blobs.has, names)))
     missing = await asyncio.to_thread(_missing, journals, blobs)
     if missing and not allow_missing:

@@ -253,6 +253,7 @@ class PruneRun:
     by: str
     keep: int
     study_data: bool = False
+    inputs: bool = False
 
 
 @record

@@ -398,7 +398,7 @@ class Controller:
                 if isinstance(request, store_schema.DeleteRun):
                     answer: int | Refused = await self._delete(work, run, request.by)
                 elif self.has(run):
-                    message = ms.Prune(time.time(), request.by, request.keep, request.study_data)
+                    message = ms.Prune(time.time(), request.by, request.keep, request.study_data, request.inputs)
                     answer = await asyncio.wrap_future(self.command(run, message))
                 else:
                     answer = await work.prune(run, request)

@@ -49,7 +49,8 @@ class Housekeeping:
             return await no_such_run(self._store, run)
         self._lead.has_read(run, summary)
         state, _ = await self._journal.state(run)
-        batch, message = Batch({run: state}), ms.Prune(time.time(), request.by, request.keep, request.study_data)
+        batch = Batch({run: state})
+        message = ms.Prune(time.time(), request.by, request.keep, request.study_data, request.inputs)
         batch.apply(run, message, InboxItem(run, message))
         if batch.events:
             link = continued(run, await last_link(self._store, run, state.seq), state.seq)

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from hexdag_lab.core.base.safe_text import safe
 from hexdag_lab.core.base.wording import duration, shortened
 from hexdag_lab.core.machine.answers import computes
+from hexdag_lab.core.runs.computation import PRESENT_CODE
 from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.runtime.publish.conversations.conversation import (
     ConversationTurn,
@@ -16,7 +17,6 @@ from hexdag_lab.runtime.publish.conversations.conversation import (
 )
 from hexdag_lab.runtime.publish.conversations.reader import ConversationReader
 from hexdag_lab.runtime.publish.conversations.transcript import REPLAYED
-from hexdag_lab.runtime.publish.conversations.tries import PRESENT_CODE
 from hexdag_lab.runtime.publish.run_view import RunView
 
 from .conversation_data import LatestStep, ShownStep

@@ -70,14 +70,19 @@ def prunable(state: RunState, keep: int, most: int | None = None) -> Prunable:
 
 def prunable_inputs(state: RunState, limit: int | None = None) -> Prunable:
     """Return the large inputs of a run, up to `limit` blobs."""
-    inputs: dict[str, ValueRef] = {}
-    for _, kept in sorted(state.inputs.items()):
-        if kept.blobs and (limit is None or len(blobs_in(inputs.values())) < limit):
-            inputs[kept.sha256] = kept
-    # Equal columns are stored once, so a result may share a blob with an input.
-    needed = blobs_in(_in_use(_without_inputs(state, inputs), state.version))
-    blobs = sorted(blobs_in(inputs.values()) - needed)
-    return Prunable(tuple(inputs), tuple(blobs), sum(kept.size for kept in inputs.values()))
+    return prunable_among(state, [kept for _, kept in sorted(state.inputs.items())], limit)
+
+
+def prunable_among(state: RunState, inputs: Iterable[ValueRef], limit: int | None) -> Prunable:
+    """Return the large ones among some inputs, up to `limit` blobs."""
+    sizes, blobs = dict[str, int](), set[str]()
+    for kept in dict.fromkeys(inputs):
+        if kept.blobs and (kept.sha256 in sizes or limit is None or len(blobs) < limit):
+            sizes[kept.sha256] = kept.size
+            blobs.update(kept.blobs)
+    # Equal columns are stored once, so a result or another input may share a blob with these.
+    needed = blobs_in(_in_use(_without_inputs(state, sizes), state.version))
+    return Prunable(tuple(sizes), tuple(sorted(blobs - needed)), sum(sizes.values()))
 
 
 def has_pruned_inputs(state: RunState) -> bool:
@@ -86,12 +91,17 @@ def has_pruned_inputs(state: RunState) -> bool:
 
 
 def _without_inputs(state: RunState, digests: Container[str]) -> RunState:
-    def mark(inputs: Mapping[str, ValueRef]) -> FrozenDict[ValueRef]:
-        pruned = {name: kept._replace(where=PRUNED) for name, kept in inputs.items() if kept.sha256 in digests}
-        return FrozenDict({**inputs, **pruned})
+    def pruned(inputs: Mapping[str, ValueRef | None]) -> dict[str, ValueRef]:
+        return {name: kept._replace(where=PRUNED) for name, kept in inputs.items() if kept and kept.sha256 in digests}
 
-    versions = tuple(version._replace(inputs=mark(version.inputs)) for version in state.versions)
-    return state._replace(inputs=mark(state.inputs), versions=versions)
+    versions = tuple(each._replace(inputs=each.inputs.updated(pruned(each.inputs))) for each in state.versions)
+    proposals = state.proposals
+    for proposal in state.proposals.values():
+        change = proposal.changeset
+        if marks := pruned(change.inputs):
+            change = replace(change, inputs=change.inputs.updated(marks))
+            proposals = proposals.set(proposal.id, replace(proposal, changeset=change))
+    return state._replace(inputs=state.inputs.updated(pruned(state.inputs)), versions=versions, proposals=proposals)
 
 
 def blobs_in(values: Iterable[ValueRef | None]) -> set[str]:
@@ -155,7 +165,7 @@ def _tried(state: RunState, *, open_: bool) -> list[Tried]:
 def results_pruned(state: RunState, e: ev.ResultsPruned) -> RunState:
     """Mark results as pruned, wherever the state has them."""
     results = frozenset(e.results)
-    if e.is_data:
+    if e.is_data or e.are_inputs:
         return _without_inputs(state, results)
 
     def marked(nodes: LayeredMap[NodeRecord]) -> LayeredMap[NodeRecord]:
@@ -192,7 +202,10 @@ def to_make_again(dag: Dag, nodes: Mapping[str, NodeRecord], gone: Iterable[str]
 
 
 def needs_pruned(state: RunState, change: Changeset) -> str:
-    """Why a change cannot bring its results back any more; empty if it can."""
+    """Why a change cannot bring its results or inputs back any more; empty if it can."""
+    for name, kept in change.inputs.items():
+        if isinstance(kept, ValueRef) and kept.where == PRUNED:
+            return f"its data for {name} were pruned"
     for name, outcome in change.results.items():
         number = 0 if outcome is None else outcome.version
         if 1 <= number <= state.version and is_pruned(state.versions[number - 1].nodes.get(name)):

@@ -234,6 +234,8 @@ def _about_run(event: ev.AnyEvent, node: str | None) -> str:  # noqa: C901
             return f"{event.by} repaired the journal" if event.copy else ""
         case ev.ResultsPruned(is_data=True):
             return f"{event.by} pruned the data of the study"
+        case ev.ResultsPruned(are_inputs=True):
+            return f"{event.by} pruned {counted(len(event.results), 'large input')} of old versions"
         case ev.ResultsPruned():
             count = len(event.results)
             return f"{event.by} pruned {counted(count, 'large result')} of old versions"

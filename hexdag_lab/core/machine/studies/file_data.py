@@ -6,6 +6,7 @@ from hexdag_lab.core.dag.cells import CELLS, has_regions
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.execution import pruning
+from hexdag_lab.core.machine.execution.old_inputs import prunable_old_inputs
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.proposals.proposal import Proposal
@@ -15,15 +16,27 @@ from .opening import opened, openings, runs_after_approval, terms_of
 
 
 def prune(step: Step, m: ms.Prune) -> None:
-    """Give up old results of a run, or else the data of its ended study. Answer with the number of values."""
+    """Give up a run's old results, or else old inputs, or else its ended study's data. Answer with their number."""
     if (refused := pruning.may_drop(step.state, m.by, "prune")) is not None:
         return step.reply(refused)
     values = pruning.prunable(step.state, max(1, m.keep), pruning.MOST_BLOBS)
-    is_data = m.study_data and not values.results
-    if is_data:
+    is_data = are_inputs = False
+    if m.inputs and not values.results:
+        values = prunable_old_inputs(step.state, max(1, m.keep), pruning.MOST_BLOBS)
+        are_inputs = bool(values.results)
+    if m.study_data and not values.results:
         values = prunable_data(step.state, pruning.MOST_BLOBS)
+        is_data = True
     if values.results:
-        step.emit(ev.ResultsPruned, by=m.by, keep=m.keep, results=values.results, blobs=values.blobs, is_data=is_data)
+        step.emit(
+            ev.ResultsPruned,
+            by=m.by,
+            keep=m.keep,
+            results=values.results,
+            blobs=values.blobs,
+            is_data=is_data,
+            are_inputs=are_inputs,
+        )
     return step.reply(len(values.results))
 
 

@@ -14,7 +14,7 @@ from hexdag_lab.core.machine.answers import computes
 from hexdag_lab.core.machine.explain import dry_runs
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.steps.record import StepEntry
-from hexdag_lab.core.runs.computation import TRY_NAMES
+from hexdag_lab.core.runs.computation import PRESENT_CODE, TRY_NAMES
 from hexdag_lab.core.runs.run import NodeRecord, NodeState
 from hexdag_lab.core.runs.value import DATA_CODECS, ValueRef
 from hexdag_lab.model_calls.formats.format import ModelAnswer
@@ -35,7 +35,7 @@ from .conversation import ConversationTurn, RecordedConversation
 from .lab_prompts import with_lab_prompts
 from .rewinds import edited_step
 from .transcript import Transcript
-from .tries import PRESENT_CODE, as_try, without_replay_marks
+from .tries import as_try, without_replay_marks
 
 MAX_RESULT = 2_000_000  #: bytes of a tool's result that are read
 NO_CONTENT = CallContent(ModelAnswer())

@@ -11,8 +11,6 @@ from hexdag_lab.core.runs.computation import TryOutput
 from .conversation import ConversationTurn
 from .transcript import REPLAY_ENDS, REPLAYED
 
-PRESENT_CODE = "present_code"  #: the name of the step which runs the code that a node has already
-
 
 def as_try(turn: ConversationTurn, number: int, record: Any) -> ConversationTurn:
     """Return a try's turn with its output. `record` is the step's result; None while it runs, or if it is hidden."""
