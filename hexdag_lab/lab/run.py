@@ -1417,7 +1417,7 @@ class Run:
             queue_refusals.refuse_in_queue(self.state, "finish")
         self._connection.command(self.id, ms.Finish(time.time(), name_of(by or self._connection.owner)))
 
-    def prune(self, keep: int = pruning.KEEP, *, by: Agent | str | None = None) -> int:
+    def prune(self, keep: int = pruning.KEEP, *, inputs: bool = False, by: Agent | str | None = None) -> int:
         """Drop the large results that only old versions use, and free their disk space.
 
         The journal, code, metrics and previews stay, and reverting recomputes the results. Values set by hand,
@@ -1426,6 +1426,8 @@ class Run:
 
         Args:
             keep: The number of recent versions whose results are kept.
+            inputs: Whether to drop the large inputs that only older versions use, too. They cannot be computed again,
+                so a revert to such a version is then refused.
             by: A person who may steer the run. Defaults to the lab's owner.
 
         Returns:
@@ -1437,7 +1439,7 @@ class Run:
         Example:
             >>> run.prune(keep=1)
         """
-        return disk.prune(self._connection, self.id, keep, name_of(by or self._connection.owner))
+        return disk.prune(self._connection, self.id, keep, name_of(by or self._connection.owner), inputs=inputs)
 
     def fork(
         self,

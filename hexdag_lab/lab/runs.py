@@ -22,6 +22,7 @@ from hexdag_lab.core.dag.subgraphs import Subgraphs
 from hexdag_lab.core.dag.tasks import MAX_LISTED
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.answers import graph_for_fork
+from hexdag_lab.core.machine.execution.old_inputs import restored_inputs
 from hexdag_lab.core.machine.execution.pruning import to_make_again
 from hexdag_lab.core.machine.notes.older import dated_notes
 from hexdag_lab.core.machine.proposals.new_code import reloads_since
@@ -197,7 +198,7 @@ def fork(connection: Connection, state: RunState, run_id: str | None) -> str:
         connection,
         graph_for_fork(state, parent).numbered(1),
         run_id=run_id,
-        inputs=state.inputs,
+        inputs=restored_inputs(parent, state.inputs, "be forked from there"),
         schedule=state.schedule,
         policy=state.policy,
         tool_policy=state.tool_policy,

@@ -18,6 +18,7 @@ TRY_TOOL = "run_python"  #: the tool with which a model tries code, and the name
 #: Stored tries and recordings of release 0.11 have this name, which OpenAI refuses.
 OLD_TRY_TOOL = "python"
 TRY_NAMES = (TRY_TOOL, OLD_TRY_TOOL)
+PRESENT_CODE = "present_code"  #: the name of the step which runs the code that a node has already
 TRY_SECONDS = 120.0  #: for each run of an agent's code, unless its node has a `timeout=`
 
 

@@ -508,6 +508,8 @@ class LiveGraph(FollowingRun):
         others = approved_cells.borrowed(
             state, nodes, defined, self.shell.user_ns, self.owner, self._connection.shipping
         )
+        if self._inputs is not None:
+            self._inputs.forget_pruned(state.inputs, self._connection.shipping.renew)
         inputs = state.inputs if self._inputs is None else self._inputs.update(self.shell.user_ns)
         reverted = {name for name, one in questions.items() if asked_questions.has_lost_inputs(state, one)}
         origins = {name: one.origin[0] for name, one in defined.items() if name not in reverted}

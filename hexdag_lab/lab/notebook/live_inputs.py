@@ -46,6 +46,12 @@ class LiveInputs:
         """Note that no cell runs."""
         self._running = set()
 
+    def forget_pruned(self, present: Mapping[str, ValueRef], is_stored: Callable[[ValueRef], bool]) -> None:
+        """Let `update` store a value again that the run has left, as by a revert, and that was pruned since."""
+        for name, kept in self.kept.items():
+            if kept != present.get(name) and not is_stored(kept):
+                self._seen.pop(name, None)
+
     def update(self, namespace: dict[str, Any]) -> FrozenDict[ValueRef]:
         """Store the inputs that have changed, and return all. Raises `SchemaError` if one cannot be stored."""
         named, kept, seen = set(map(id, _named(self._words, namespace))), dict[str, ValueRef](), {}

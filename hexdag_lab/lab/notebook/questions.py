@@ -178,7 +178,9 @@ def has_lost_inputs(state: RunState, question: AskedQuestion) -> bool:
     def has_inputs(version: Version) -> bool:
         spec = version.dag.nodes.get(question.name)
         is_wired = spec is not None and spec.inputs == question.spec.inputs
-        return is_wired and question._inputs.items() <= version.inputs.items()
+        digests = {key: version.inputs[key].sha256 for key in question._inputs if key in version.inputs}
+        # By their digests, since the reference to a pruned value differs.
+        return is_wired and digests == {key: value.sha256 for key, value in question._inputs.items()}
 
     return not has_inputs(state.versions[-1]) and any(map(has_inputs, state.versions[question._version - 1 :]))
 

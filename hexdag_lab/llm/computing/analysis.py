@@ -30,6 +30,7 @@ from hexdag_lab.core.dag.tasks import TEXT, TITLE, do_task
 from hexdag_lab.core.runs.attempt import Spending
 from hexdag_lab.core.runs.computation import OLD_TRY_TOOL, TRY_TOOL, rows_digest
 from hexdag_lab.core.runs.inputs import names_no_input
+from hexdag_lab.core.runs.run import Tried
 from hexdag_lab.core.runs.sandbox import arguments_of
 from hexdag_lab.llm.asking import goal_text
 from hexdag_lab.llm.working.answer_calls import AnswerCalls
@@ -175,7 +176,8 @@ class Analysis:
         if allowance.left and (news := self._news_of_failure()):
             return f"{news} {prompts.REPLY_AGAIN}"
         calls.warn_of_failed_tools()
-        objections = self._propose(definition, reply, calls)
+        tried = await asyncio.to_thread(self._tries.result_to_propose, definition)
+        objections = self._propose(definition, tried, reply, calls)
         allowance.renew()
         return objections
 
@@ -236,13 +238,12 @@ class Analysis:
 
     # -- the answer
 
-    def _propose(self, definition: TriedFunction, words: str, calls: AnswerCalls) -> str:
+    def _propose(self, definition: TriedFunction, tried: Tried, words: str, calls: AnswerCalls) -> str:
         """Propose an answer, and end this attempt. In the attempt after a send-back, return the voters' reasons."""
-        assert definition.tried is not None
         ctx = self._ctx
         self._answers += 1
         title = ctx.task.params.get(TITLE, ctx.node) if self._is_task else ctx.node
-        proposal = ctx.propose_answer(self._answer(definition, words, calls), definition.tried, title)
+        proposal = ctx.propose_answer(self._answer(definition, words, calls), tried, title)
         decision = ctx.wait_for(proposal)
         if objections := self._computation.objections.get(proposal.id):
             sent_back = prompts.SENT_BACK if definition.source else prompts.WORDS_SENT_BACK

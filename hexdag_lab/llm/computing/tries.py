@@ -18,6 +18,7 @@ from hexdag_lab.agents.data_text import cut, pictures_in, value_text
 from hexdag_lab.agents.prompt_context import framed_whole
 from hexdag_lab.agents.shown_pictures import ShownPicture
 from hexdag_lab.core.base.codec import decode, encode
+from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.base.secrets import masked_text, masked_words
 from hexdag_lab.core.base.wording import counted
 from hexdag_lab.core.dag.code.proposed_text.answer_function import (
@@ -29,7 +30,7 @@ from hexdag_lab.core.dag.code.proposed_text.answer_function import (
     tries_to_define,
 )
 from hexdag_lab.core.machine.volatile import moment_of_try
-from hexdag_lab.core.runs.computation import TRY_TOOL, Computation, TryOutput
+from hexdag_lab.core.runs.computation import PRESENT_CODE, TRY_TOOL, Computation, TryOutput
 from hexdag_lab.core.runs.files import NO_FILES
 from hexdag_lab.core.runs.run import NodeState, Tried
 from hexdag_lab.llm.working.tool_results import LabResult
@@ -46,6 +47,7 @@ from hexdag_lab.worker.steps.invocation import keyed_by_inputs
 from hexdag_lab.worker.steps.tool import tool
 
 from . import prompts
+from .replayed_results import renew_blobs
 
 MAX_PLOTS = 3  #: of one try
 MAX_PRINTED = 4000  #: characters of what a try has printed, and of its error
@@ -96,6 +98,7 @@ class Tries:
         self._computation, self.matter = ctx.task.computation, _matter_of(ctx.task.computation)
         self._is_sandboxed = ctx.task.computation.sandbox is not None
         self._has_fault = False
+        self._new_results: list[Tried] = []  # those that this attempt has stored
 
         def run_python(code: str) -> Any:  # pydantic-ai would warn that a `TryRecord` has no schema
             return self._take_step(TRY_TOOL, self._run, code)
@@ -114,12 +117,23 @@ class Tries:
     def call_present_code(self, source: str) -> TriedFunction:
         """Run the code that the node has already. This is a step too."""
         self._present_code = source
-        return _definition_of(self._take_step("present_code", self._call, source))
+        return _definition_of(self._take_step(PRESENT_CODE, self._call, source))
 
     def without_code(self, value: Any) -> TriedFunction:
         """Store the value of an answer in words alone, which then stands in for a function."""
         outcome = CodeOutcome(printed="", plots=(), value=value, error="", trace="", seconds=0.0, files=NO_FILES)
         return TriedFunction(source="", outcome="", pictures=(), tried=self._stored(outcome))
+
+    def result_to_propose(self, definition: TriedFunction) -> Tried:
+        """Return a function's result. The function runs again if its try was replayed, and the result is gone."""
+        assert definition.tried is not None
+        if definition.tried in self._new_results or renew_blobs(definition.tried, self._services.fetch, self._keep):
+            return definition.tried
+        step = self._call(definition.source)
+        if (tried := _definition_of(step).tried) is None:
+            problem = f"the result of {self._ctx.node} is no longer stored, and its code now fails"
+            raise SchemaError(f"{problem}: {step['output']['error']}")
+        return tried
 
     def reads_no_input(self, definition: TriedFunction) -> bool:
         if definition.tried is None or not definition.source or not self._variables:
@@ -250,9 +264,11 @@ class Tries:
         preview = stored.keep(preview_of(outcome.value)._asdict(), self._keep)
         files = with_declared_files(self._ctx.task, outcome.files)
         output = stored_output(self._ctx, self._services, outcome)
-        return Tried(
+        tried = Tried(
             NodeState.SUCCEEDED, 0, seconds=outcome.seconds, result=result, preview=preview, files=files, output=output
         )
+        self._new_results.append(tried)
+        return tried
 
 
 def _excerpt(text: str) -> str:
