@@ -34,6 +34,7 @@ from hexdag_lab.core.runs.computation import PRESENT_CODE, TRY_TOOL, Computation
 from hexdag_lab.core.runs.files import NO_FILES
 from hexdag_lab.core.runs.run import NodeState, Tried
 from hexdag_lab.llm.working.tool_results import LabResult
+from hexdag_lab.scores.metrics import numbers_to_json
 from hexdag_lab.serialization import stored, values
 from hexdag_lab.serialization.original import plain_original
 from hexdag_lab.serialization.picture import Picture
@@ -261,7 +262,9 @@ class Tries:
         """Store a result as its node would, so that a yes can keep it."""
         original = plain_original(outcome.value)
         result = original.kept() if original.size <= values.INLINE else stored.write(original, self._keep)
-        preview = stored.keep(preview_of(outcome.value)._asdict(), self._keep)
+        shown = preview_of(outcome.value)
+        # JSON has no NaN, and a pickle would need a signature.
+        preview = stored.keep(shown._asdict() | numbers_to_json(shown.metrics, shown.curves), self._keep)
         files = with_declared_files(self._ctx.task, outcome.files)
         output = stored_output(self._ctx, self._services, outcome)
         tried = Tried(

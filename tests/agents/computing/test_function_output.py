@@ -85,6 +85,14 @@ def test_a_warning_reaches_the_model_the_voter_and_the_screens(lab, serve, tmp_p
     assert finding_line(run.view, "answer")["mark"] == "its code warns"
 
 
+@pytest.mark.parametrize("value", ["float('nan')", "{'mean': np.inf}", "plt.imshow(np.random.rand(300, 300))"])
+def test_a_result_that_is_not_finite_or_is_a_large_picture_can_be_shown(lab, serve, value):
+    run, _ = answered(lab, serve, code=f"def answer(sales):\n    return {value}\n")
+
+    [part] = finding_of(run.view, "answer")["result"]
+    assert part["kind"] != "remark"
+
+
 def test_warnings_and_figures_are_those_of_the_present_data(serve, pool):
     with hx.Lab(pool=pool, store="memory://") as lab:
         run, _ = answered(lab, serve, code=RATIO.replace("    return", "    sales.plot.bar()\n    return"))
