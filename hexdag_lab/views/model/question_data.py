@@ -18,7 +18,7 @@ class QuestionCellData(TypedDict):
     tries: NotRequired[list[ShownStep]]  # once the page has asked for them
     note_risks: list[str]
     obstacle: Literal["", "spending", "pause"]  # what a button can clear away
-    picture: NotRequired[SavedPicture]  # for a page that was reloaded
+    picture: NotRequired[SavedPicture]  # for a page that the kernel's updates of that output do not reach
 
 
 class EditorCell(TypedDict):

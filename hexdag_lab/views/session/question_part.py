@@ -54,7 +54,6 @@ class QuestionPart(RequestsPart):
         self._source, self._variables, self._picture = source, variables, picture
         self._trials = CardTrials(user.viewer)
         self._shows_tries = False
-        self._pages = 0
 
     def refresh(self) -> None:
         """Send the page what has changed. Call it on any thread."""
@@ -63,7 +62,6 @@ class QuestionPart(RequestsPart):
     def _hello(self) -> None:
         super()._hello()
         self.updates.follow(None)
-        self._pages += 1
 
     def _handle(self, message: ToServer) -> None:
         if message["t"] == "question":
@@ -127,6 +125,7 @@ class QuestionPart(RequestsPart):
         cell = question_cell(view, self._node, viewer)
         if self._shows_tries:
             cell["tries"] = tries_of(view, self._node)
-        if self._pages > 1:  # after a reload, JupyterLab no longer applies the kernel's updates to that output
-            cell["picture"] = self._picture()
+        # JupyterLab applies the kernel's updates of that output only in the page that has run the cell. Even the first
+        # page that draws this view may be another, if the cell was out of sight there.
+        cell["picture"] = self._picture()
         return {**parts, "question_cell": cell}
