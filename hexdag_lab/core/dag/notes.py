@@ -17,7 +17,7 @@ class NodeNote:
     text: str
     by: str = ""
     version: int = 0
-    is_older: bool = False  #: than its node's question. Only `dated_notes` sets it, and a fork keeps it
+    is_older: bool = False  #: than its node's question. `dated_notes` sets it, and forks and copies keep it
 
 
 @record

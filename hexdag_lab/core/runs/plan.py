@@ -16,6 +16,7 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 
 from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.dag.answer import notes_digest
 from hexdag_lab.core.dag.changeset import Changeset, Handling
 from hexdag_lab.core.dag.dag import Dag, Entry
 from hexdag_lab.core.dag.keys import spec_key
@@ -373,9 +374,15 @@ def _must_start_again_for_notes(record: NodeRecord, change: NoteChange, spec: No
         return _has_started(record) or _waits_with_checkpoint(record)
     if not change.added:
         return False
-    if _at_work(record):  # unless it is a map, it finds the new note when it next looks at its notes
-        return spec.each is not None
+    if _at_work(record):  # any other node finds the new note when it next looks at its notes
+        return spec.each is not None or _begins_to_run_answer(record, spec)
     return record.state in (NodeState.SUCCEEDED, NodeState.FAILED) or (record.declined and record.notes.own.reached > 0)
+
+
+def _begins_to_run_answer(record: NodeRecord, spec: NodeSpec) -> bool:
+    """Whether a node is about to look at its notes, and to run an answer's code, which would ignore a new one."""
+    follows_notes = spec.answer is not None and spec.answer.notes == notes_digest(record.notes.texts)
+    return follows_notes and record.state is NodeState.RUNNING and not record.notes.own.reached
 
 
 def _may_follow_notes(record: NodeRecord, spec: NodeSpec) -> bool:

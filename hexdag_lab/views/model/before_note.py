@@ -25,8 +25,8 @@ class BeforeNote(NamedTuple):
 def before_note(view: RunView, node: str) -> BeforeNote | None:
     """Return None unless an agent's node lacks its result since its notes, or those of a node above, have changed."""
     state = view.state
-    rec, spec = state.nodes[node], state.dag.nodes[node]
-    if spec.agent is None or rec.state is NodeState.SUCCEEDED or state.queue is not None:
+    spec = state.dag.nodes[node]
+    if spec.agent is None or state.nodes[node].state is NodeState.SUCCEEDED or state.queue is not None:
         return None
     version = _last_with_result(state, node)
     # The answer to a question that was rewritten since must not be taken for one to the new question.
@@ -68,7 +68,8 @@ def _last_with_result(state: RunState, node: str) -> Version | None:
 def _cause(state: RunState, version: Version, node: str, noted: list[str]) -> str:
     if node not in noted:
         return f"the notes on {listed(noted, most=MAX_NAMED)} changed"
-    old_notes, notes = version.nodes[node].notes.given, state.nodes[node].notes.given
+    old_notes = version.nodes[node].notes.given
+    notes = state.nodes[node].notes.given
     if notes[: len(old_notes)] != old_notes:
         return "a note was removed"
     count = len(notes) - len(old_notes)

@@ -12,6 +12,7 @@ from hexdag_lab.views.model.finding import finding_line, finding_of
 from hexdag_lab.views.render.finding import finding_html, finding_text
 from hexdag_lab.views.session.reports import report_of
 from tests.agents.clerks import Desk
+from tests.runtime.kit import open_gate, pass_gate, until
 from tests.views.reports import everything_in
 
 from .kit import COMPUTES, TOTAL, add_analyst, add_reviewer, python, sales_of
@@ -67,6 +68,23 @@ def test_a_fork_asks_again_too(lab, serve):
     fork.wait(120)
     fork.remove_notes("answer")
     assert fork.wait(120)["answer"] == 4321
+
+
+@pytest.mark.parametrize("is_removed", [False, True])
+def test_code_that_waits_for_a_worker_does_not_run_once_its_notes_have_changed(serve, tmp_path, is_removed):
+    gate = tmp_path / "gate"
+    with hx.Lab(pool="inline", store="memory://", workers=1) as lab:
+        add_analyst(lab, serve, *FIRST, *NOTED, *FIRST)
+        run = ask(lab)
+        if is_removed:
+            steer(run)
+        run.propose(run.dag.add_node(hx.NodeSpec("busy", lambda: pass_gate(str(gate))))).wait(120)
+        until(lambda: run.state.nodes["busy"].state == "RUNNING")
+        run.rerun("answer").wait(120)
+        until(lambda: run.state.nodes["answer"].submitted)
+        (run.remove_notes("answer") if is_removed else run.steer("answer", NOTE)).wait(120)
+        open_gate(gate)
+        assert run.wait(120)["answer"] == (4321 if is_removed else 321)
 
 
 def test_an_action_for_a_removed_note_is_neither_repeated_nor_forgotten(lab, serve, tmp_path):

@@ -15,15 +15,16 @@ def dated_notes(state: RunState, node: str) -> NodeNotes:
     """Return a node's notes, with `is_older` set on those that were sent for another text of its question.
 
     Only an agent that computes is told of that. Other tasks have to keep their prompts, so that they replay."""
-    notes, spec = state.nodes[node].notes, state.dag.nodes[node]
+    notes = state.nodes[node].notes
+    spec = state.dag.nodes[node]
     if not notes.given or not computes(state, spec):
         return notes
     question = unmasked_question_of(spec)
 
-    def dated(note: NodeNote) -> NodeNote:
+    def with_age(note: NodeNote) -> NodeNote:
         spec_then = state.versions[note.version - 1].dag.nodes[node]
         if unmasked_question_of(spec_then) == question:
             return note
         return replace(note, is_older=True)
 
-    return notes._replace(given=tuple(map(dated, notes.given)))
+    return notes._replace(given=tuple(map(with_age, notes.given)))

@@ -437,6 +437,8 @@ def _submitted_too_early(state: RunState, change: Changeset) -> set[str]:
     # A map (it has `each`) is submitted with its finished items. They no longer count if people's notes to it change.
     maps_with_new_notes = [name for name in change.notes if name in nodes and state.dag.nodes[name].each is not None]
     altered_nodes = {*rewired_nodes, *change.nodes, *change.results, *input_readers, *maps_with_new_notes}
+    # An answer's notes decide whether its node is submitted to run the code, or to ask the agent.
+    altered_nodes.update(name for name in change.notes if name in nodes and state.dag.nodes[name].answer is not None)
     # Take only the altered nodes that have not begun. For the others, the change's `running=` says what happens.
     queued_nodes = {name for name in altered_nodes if name in nodes and _is_queued_in_pool(state, name)}
     # The pool passes results on by itself, so a node may even be running while the lab still counts its upstreams as

@@ -127,7 +127,8 @@ function Log({ node }: TabProps) {
 }
 
 function Code({ node, more }: TabProps) {
-  if (node.finding?.code) return <PythonCode code={node.finding.code} />;
+  const code = node.finding?.code || node.finding?.earlier?.finding.code;
+  if (code) return <PythonCode code={code} />;
   return (
     <>
       <p class="dim">
