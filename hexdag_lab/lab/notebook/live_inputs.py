@@ -11,9 +11,8 @@ from hexdag_lab.core.base.canon import digest
 from hexdag_lab.core.base.encoding import composed
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.base.frozen import FrozenDict
-from hexdag_lab.core.dag.code.identity.full_digest import FullDigest
-from hexdag_lab.core.dag.code.identity.reading import Reading
-from hexdag_lab.core.dag.code.references import module_of, reachable
+from hexdag_lab.core.dag.code.identity.vendored import WalkWithoutVendored
+from hexdag_lab.core.dag.code.references import reachable
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.pickling.settings.library_globals import is_vendored
 from hexdag_lab.serialization import values
@@ -74,19 +73,13 @@ class LiveInputs:
 
 def value_digest(value: Any) -> bytes:
     """The digest that a constant would have. Pickles of an unchanged value can differ."""
-    walk = _ValueDigest(value, Reading())
+    root = value if callable(value) else None  # the walk asks it for `__module__`, on which texts of pandas 2.1 fail
+    walk = WalkWithoutVendored(root, is_vendored)
     parts = [walk.refer(value), *walk.described()]
     if not walk.known:  # the walk has missed a part, such as the last rows of a long column of dates or UUIDs
         with suppress(SchemaError):
             parts.append(values.measured(value)[1].encode())
     return digest(*parts)
-
-
-class _ValueDigest(FullDigest):
-    """Takes a package from `pip install --target` for a library. Reading pandas as the user's code takes minutes."""
-
-    def is_own(self, value: Any) -> bool:
-        return super().is_own(value) and not is_vendored(module_of(value))
 
 
 def _named(words: Iterable[str], namespace: dict[str, Any]) -> Iterator[Any]:

@@ -144,10 +144,13 @@ def there_and_back(value):
 def test_a_column_of_pandas_comes_back_as_it_was(column, infers_strings):
     import pandas as pd
 
+    from hexdag_lab.lab.notebook.question_values import take_value
+
     with pd.option_context("future.infer_string", infers_strings):
         series = value_of(column)
         table = series.to_frame("a")
 
+        assert take_value("sales", table).digest == take_value("sales", table.copy()).digest
         pd.testing.assert_series_equal(there_and_back(series), series, check_exact=True)
         pd.testing.assert_frame_equal(there_and_back(table), table, check_exact=True)
         pd.testing.assert_frame_equal(there_and_back(table[:0]), table[:0], check_exact=True)
@@ -289,7 +292,10 @@ def test_a_library_from_pip_install_target_is_not_read_as_the_users_code(tmp_pat
     program = (
         "import tables\n"
         "from hexdag_lab.lab.notebook.question_values import take_value\n"
-        "print(take_value('sales', tables.Table()).digest)"
+        "from hexdag_lab.lab.connection.owner_names import OwnerNames\n"
+        "names = OwnerNames(None, None)\n"
+        "names.share('run', {'__main__': {'tables': tables, 'Table': tables.Table}})\n"
+        "print(take_value('sales', tables.Table()).digest, [part.text for part in names.of('run').values()])"
     )
     variables = {**os.environ, "PYTHONPATH": os.pathsep.join([str(tmp_path), str(Path(__file__).parents[3])])}
     before = subprocess.check_output([sys.executable, "-B", "-c", program], env=variables)
@@ -297,3 +303,4 @@ def test_a_library_from_pip_install_target_is_not_read_as_the_users_code(tmp_pat
     (tmp_path / "tables.py").write_text("class Table:\n    def rows(self):\n        return 22\n")
 
     assert subprocess.check_output([sys.executable, "-B", "-c", program], env=variables) == before
+    assert b"from tables import Table" in before

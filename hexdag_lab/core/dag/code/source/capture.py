@@ -12,7 +12,7 @@ from __future__ import annotations
 import ast
 import re
 import sys
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import lru_cache, partial
 from importlib.util import decode_source
@@ -37,6 +37,7 @@ from hexdag_lab.core.dag.code.identity.imported_modules import ImportWalk, Modul
 from hexdag_lab.core.dag.code.identity.reached_names import as_written
 from hexdag_lab.core.dag.code.identity.reading import Reading, has_more_items, is_plain
 from hexdag_lab.core.dag.code.identity.secret_globals import SecretGlobals
+from hexdag_lab.core.dag.code.identity.vendored import IsVendored, WalkWithoutVendored
 from hexdag_lab.core.dag.code.lookups import Lookups, lookups_in
 from hexdag_lab.core.dag.code.own_code import is_own, package_of
 from hexdag_lab.core.dag.code.packages import file_of
@@ -135,9 +136,13 @@ def _options_that_are_code(spec: NodeSpec) -> dict[str, Any]:
     return {name: value for name, value in parts.items() if name != "code" and callable(value)}
 
 
-def definitions_of(module: str, names: Mapping[str, Any], *, most: int = MOST_ITEMS) -> list[Definition]:
-    """Return the definitions of some names of a module, and of all that they use."""
-    capture = Capture(sys.modules.get(module), params=None, most=most)
+def definitions_of(
+    module: str, names: Mapping[str, Any], *, most: int = MOST_ITEMS, is_vendored: IsVendored | None = None
+) -> list[Definition]:
+    """Return the definitions of some names of a module, and of all that they use. Vendored code is only imported."""
+    root = sys.modules.get(module)
+    walk = None if is_vendored is None else WalkWithoutVendored(root, is_vendored)
+    capture = Capture(root, params=None, most=most, walk=walk)
     return capture.definitions([capture.bind(module, name, value) for name, value in names.items()])
 
 
@@ -149,11 +154,14 @@ class Capture:
         params: The node's parameters, whose strings may name globals.
         most: The most items of a constant that is written out.
         setup: The node's `setup=`. The globals that it assigns need no definition.
+        walk: Tells the user's code from libraries. By default it does so as the node's digest does.
     """
 
-    def __init__(self, root: Any, params: Any, most: int = MOST_ITEMS, *, setup: Any = None) -> None:
+    def __init__(
+        self, root: Any, params: Any, most: int = MOST_ITEMS, *, setup: Any = None, walk: FullDigest | None = None
+    ) -> None:
         reading = Reading() if setup is None else Reading(assigned_globals(setup))
-        self._walk = FullDigest(root, reading, params)  # so that the text covers the same names as the digest
+        self._walk = walk or FullDigest(root, reading, params)  # so that the text covers the names of the digest
         self._most = most
         self._secrets: dict[str, SecretGlobals] = {}  # by module
         self._values: dict[GlobalName, Any] = {}
@@ -174,6 +182,9 @@ class Capture:
 
     def is_users(self, value: Any) -> bool:
         return self._walk.is_users(module_of(value))
+
+    def _is_own_package(self, module: str) -> bool:
+        return is_own(module) and self._walk.is_users(module)
 
     def bind(self, module: str, name: str, value: Any) -> GlobalName:
         """Give a name its value unless it has one, and return its place. `definitions` writes it later."""
@@ -387,7 +398,7 @@ class Capture:
             return self._client(module, name, recipe)
         is_users_code = _is_code(value) and self.is_users(as_written(value))
         if not is_users_code and not is_plain(value):  # numbers, strings and lists of them are always written out
-            library_member = _package_member(value, name)
+            library_member = _package_member(value, name, self._is_own_package)
             if library_member is not None:
                 return _library_import(module, name, library_member)
         if _is_code(value):
@@ -770,7 +781,7 @@ def _same(first: Any, second: Any) -> bool:
     return type(first) is type(second) and type(first) in (int, float, str, bytes) and first == second
 
 
-def _package_member(value: Any, name: str = "") -> GlobalName | None:
+def _package_member(value: Any, name: str = "", is_users: Callable[[str], bool] = is_own) -> GlobalName | None:
     """Return where to import a value from, such as ("pandas", "DataFrame"); None if no installed package has it.
 
     It is looked for under `name`, and under its own `__name__`."""
@@ -781,7 +792,7 @@ def _package_member(value: Any, name: str = "") -> GlobalName | None:
             members = _globals_of(module)
             for member in names:
                 if member in members and members[member] is value:
-                    return None if is_own(module) else (module, member)  # the user's own module is not a package
+                    return None if is_users(module) else (module, member)  # the user's own module is not a package
     return None
 
 
