@@ -23,6 +23,7 @@ from hexdag_lab.core.dag.code.source.capture import definitions_of
 from hexdag_lab.core.dag.code.source.definitions import Definition, GlobalName, NodeSource, SourceTable, sources_in
 from hexdag_lab.core.dag.code.source.literals import Literals, literal
 from hexdag_lab.core.dag.node import Node, NodeSpec
+from hexdag_lab.pickling.settings.library_globals import is_vendored
 from hexdag_lab.pickling.ship import is_own
 from hexdag_lab.ports import Store
 from hexdag_lab.runtime.journal import store_schema
@@ -110,14 +111,14 @@ def _offered(namespaces: Namespaces) -> Iterator[ModuleNames]:
         yield module, offered
         for value in offered.values():
             name = module_of(value) if isinstance(value, ModuleType | type) or inspect.isfunction(value) else ""
-            if all(name != seen for seen, _ in todo) and is_own(name, sys.modules.get(name)):
+            if all(name != seen for seen, _ in todo) and is_own(name, sys.modules.get(name)) and not is_vendored(name):
                 todo.append((name, vars(sys.modules[name])))
 
 
 def _definitions(modules: Iterable[ModuleNames]) -> Iterator[Definition]:
     for module, offered in modules:
         with suppress(Exception):  # it looks into any object; the names that nodes use remain
-            yield from definitions_of(module, offered, most=MOST_ITEMS)
+            yield from definitions_of(module, offered, most=MOST_ITEMS, is_vendored=is_vendored)
 
 
 def _contents(modules: Iterable[ModuleNames]) -> list[tuple[str, object]]:
