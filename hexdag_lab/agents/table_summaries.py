@@ -121,7 +121,7 @@ class _PandasTable:
 
     def _counts(self, values: Any, most: int) -> ValueCounts:
         try:
-            thinned = self._thinned(values) if _is_worth_thinning(values.array) else values
+            thinned = self._thin_out(values) if _is_worth_thinning(values.array) else values
             counts = thinned.value_counts(sort=False)
         except (TypeError, NotImplementedError):  # such as the lists of Arrow
             return _sample_counts(values.array)
@@ -131,7 +131,7 @@ class _PandasTable:
         frequent = list(zip(counts.index.take(places).tolist(), numbers[places].tolist(), strict=True))
         return ValueCounts(frequent, len(values), distinct + len(values) - len(thinned), int((numbers > 1).sum()))
 
-    def _thinned(self, values: Any) -> Any:
+    def _thin_out(self, values: Any) -> Any:
         numpy, pandas = sys.modules["numpy"], sys.modules["pandas"]
         if values.dtype.kind == "O":
             hashes = numpy.fromiter(map(hash, values.to_numpy(object)), "int64", len(values))
@@ -185,13 +185,13 @@ class _PolarsTable:
         return column._replace(counts=_sample_counts(present))
 
     def _counts(self, values: Any, most: int) -> ValueCounts:
-        thinned = self._thinned(values) if _is_worth_thinning(values) else values
+        thinned = self._thin_out(values) if _is_worth_thinning(values) else values
         counts = thinned.to_frame("value").group_by("value", maintain_order=True).len()
         frequent = counts.sort("len", descending=True, maintain_order=True).head(most).rows() if most else []
         distinct = counts.height + len(values) - len(thinned)
         return ValueCounts(frequent, len(values), distinct, (counts["len"] > 1).sum())
 
-    def _thinned(self, values: Any) -> Any:
+    def _thin_out(self, values: Any) -> Any:
         hashes = values.hash()
         ordered = hashes.sort()
         is_counted = hashes.is_in(ordered.filter(ordered == ordered.shift()).unique().to_list())
