@@ -39,9 +39,10 @@ from hexdag_lab.llm.working.call_allowance import CallsLeft
 from hexdag_lab.llm.working.note_reader import NoteReader
 from hexdag_lab.llm.working.runs import Works
 from hexdag_lab.llm.working.tool_loop import ANSWER_AGAIN
-from hexdag_lab.worker.code_inputs import Secret, inputs_for_code
+from hexdag_lab.worker.code_inputs import Secret
 from hexdag_lab.worker.context import context
 from hexdag_lab.worker.reporter.agent_link import AgentLink
+from hexdag_lab.worker.sandbox.answer_inputs import inputs_for_code
 from hexdag_lab.worker.sandbox.answers import return_type
 from hexdag_lab.worker.services import current_services
 from hexdag_lab.worker.surroundings.notices import warn_user

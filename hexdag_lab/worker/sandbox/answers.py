@@ -18,12 +18,12 @@ from hexdag_lab.core.dag.code.proposed_text.answer_function import parameters_in
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.serialization import stored, values
 from hexdag_lab.serialization.answer_output import AnswerOutput
-from hexdag_lab.worker.code_inputs import inputs_for_code
 from hexdag_lab.worker.context import CodeBlob, RunContext, context
 from hexdag_lab.worker.failures import ExplainedFailure, failure_of
 from hexdag_lab.worker.files.watch import note_sandbox_files
 from hexdag_lab.worker.services import WorkerServices, current_services
 
+from .answer_inputs import inputs_for_code
 from .job import SMALL
 from .scratch import CodeOutcome, Scratch
 
