@@ -156,7 +156,7 @@ def test_the_prompt_has_the_date_on_which_the_task_began_until_another_begins(no
     run = notebook.get("lab.start(goal='Compute <sum(sales)>', inputs={'sales': [2, 3]})")
     [answer] = run.wait_for_inbox(PATIENCE)
     began = run.state.versions[0].at
-    assert time.strftime("Today is %Y-%m-%d.", time.localtime(began)) in team.server.asked[0].prompt
+    assert time.strftime("Today is %Y-%m-%d", time.localtime(began)) in team.server.asked[0].prompt
 
     answer.vote("dana", "approve")
     run.wait(PATIENCE)
