@@ -44,6 +44,8 @@ def taken_by_parameter(entry: Entry, inputs: Mapping[str, object]) -> dict[str, 
 
 def differing(old: Mapping[str, ValueRef], new: Mapping[str, ValueRef]) -> FrozenDict[ValueRef | None]:
     """Return the inputs that have another value in `new`; None for those that it lacks."""
+    if old == new:  # as after most cells of a notebook
+        return FrozenDict()
     return FrozenDict({name: new.get(name) for name in {*old, *new} if not _same(old.get(name), new.get(name))})
 
 

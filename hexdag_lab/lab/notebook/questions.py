@@ -61,6 +61,7 @@ class AskedQuestion(Node[..., Any]):
         self._names = names  # in its brackets
         self._inputs = inputs
         self._run = run
+        self._place = run._connection, run.id  # each cell compares this for all questions
         self._version = version  # of the run when it last got inputs, from its cell or from a question above
         self._copy = copy  # with which it joins the run
 
@@ -146,8 +147,9 @@ class Questions:
 
     def of_run(self, connection: Connection, run_id: str) -> dict[str, AskedQuestion]:
         """Return the questions that were asked in a run, and are still in their variables."""
-        questions = (question for name, (question, _) in self._asked.items() if self._namespace.get(name) is question)
-        return {one.name: one for one in questions if one._run.id == run_id and one._run._connection is connection}
+        place = connection, run_id
+        asked = self._asked.items()
+        return {name: one for name, (one, _) in asked if one._place == place and self._namespace.get(name) is one}
 
 
 _questions: WeakKeyDictionary[InteractiveShell, Questions] = WeakKeyDictionary()
