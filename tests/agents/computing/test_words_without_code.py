@@ -1,5 +1,7 @@
 """An answer in words alone is reviewed like any other, and holds only for the data that it was written for."""
 
+from pathlib import Path
+
 import pytest
 
 import hexdag_lab as hx
@@ -105,3 +107,32 @@ def test_a_person_can_give_the_words_a_function(lab, serve):
     run.edit(code={"answer": TOTAL}).wait(60)
     assert run.wait(60)["answer"] == 6
     assert NOT_COMPUTED not in finding(run)["remarks"]
+
+
+def test_words_are_stale_once_a_file_changes_that_a_try_has_read(lab, serve, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    Path("data").mkdir()
+    Path("data/units.txt").write_text("1")
+    turn = [python("print(open('data/units.txt').read())"), "Few.", "Few."]
+    add_analyst(lab, serve, *turn, *turn, sandbox=hx.Sandbox(read=["data"]))
+    run = ask(lab)
+    run.wait(60)
+    Path("data/units.txt").write_text("22")
+    assert "data/units.txt changed" in run.stale["answer"]
+
+    run.rerun("answer").wait(60)
+    assert (run.wait(60)["answer"], dict(run.stale)) == ("Few.", {})
+    Path("data/units.txt").write_text("333")
+    assert "data/units.txt changed" in run.stale["answer"]
+
+
+def test_no_model_reviews_words_about_hidden_data(lab, serve):
+    add_analyst(lab, serve, GUESS)
+    reviewer = add_reviewer(lab, serve)
+    sales = hx.NodeSpec("sales", lambda: sales_of(1, 2, 3), preview=False)
+    run = lab.start(hx.Dag.of(sales, hx.task("analyst", "How many?", name="answer").after("sales")))
+    (proposal,) = run.wait_for_inbox(60)
+    assert GUESS not in str(finding(run))
+    proposal.vote(lab.owner, "approve")
+    assert (run.wait(60)["answer"], reviewer.asked) == (GUESS, [])
+    assert GUESS not in str(finding(run))
