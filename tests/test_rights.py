@@ -17,6 +17,7 @@ from hexdag_lab.agent_tools.toolbox import Toolbox
 from hexdag_lab.cli.main import parser
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.replica.replica import Replica
+from hexdag_lab.testing.endpoint import ScriptedEndpoint
 from hexdag_lab.views.session import actions
 from hexdag_lab.views.session.user_session import Identity, UserSession
 from hexdag_lab.views.session.workbench import PAGES
@@ -33,6 +34,7 @@ CALLERS["stranger"] = ("others", True)
 ACTED = (
     ev.ProposalMade,
     ev.BallotCast,
+    ev.VotersAskedAgain,
     ev.TrialStarted,
     ev.CaseTestStarted,
     ev.TurnBegan,
@@ -187,6 +189,8 @@ def busy_lab(store: str, verb: str) -> Iterator[tuple[hx.Lab, hx.Run]]:
                     flag_by_all(study.submit(params={"fit": {"depth": 2}}).wait(30))
                 elif verb in ("stop-experiment", "stop_experiment"):
                     study.submit(code={"fit": "def fit(load):\n    import time\n    time.sleep(600)\n"})
+        elif verb in ("ask_again", "ask-again"):
+            run = unreviewed_run(lab)
         elif verb == "items":
             double = hx.NodeSpec("double", lambda number: 2 * number, each="numbers")
             run = lab.start(hx.Dag.of(double), {"numbers": [1]}, run_id="r")
@@ -221,6 +225,17 @@ def prepare(run: hx.Run, verb: str) -> None:
     if verb in ("remove_note", "remove-notes"):
         run.steer("broken", "try harder", by="orchestrator-person").vote("dana", "approve")
         until(lambda: run.state.nodes["broken"].notes.given and is_quiet(run))
+
+
+def unreviewed_run(lab: hx.Lab) -> hx.Run:
+    """Its answer waits in the inbox, and its reviewer fails only the first time."""
+    ballots = ["nonsense", "approve"]
+    lab.add_agent(hx.Agent("reviewer", vote=lambda context: ballots.pop(0)))
+    with ScriptedEndpoint("Few.") as endpoint:
+        lab.add_agent(hx.LLMAgent("analyst", model="scripted", url=endpoint.url, python=True, sandbox=False))
+        run = lab.start(hx.Dag.of(hx.task("analyst", "How many?")), run_id="r")
+        until(lambda: any(proposal.ballots for proposal in run.state.open_answers()), "the failed review", 120)
+    return run
 
 
 def busy_queue(lab: hx.Lab, verb: str) -> hx.Queue:
@@ -402,6 +417,8 @@ def on_a_page(lab: hx.Lab, caller: str | None, name: str, arguments: Any) -> str
         until(lambda: (name.lower() if name in PAGES else "run") in screen.parts)
         if name in PAGES:
             return str(screen.parts.get("notice", ""))
+        if name == "ask_again":
+            arguments = {"proposal": lab.inbox()[0].id}
         if name == "choose":
             arguments = {**arguments, "conflict": lab.drafts()[0].conflicts[0].digest.hex()}
         return screen.act(name, **(arguments or {}))
@@ -448,6 +465,8 @@ def in_a_terminal(lab: hx.Lab, caller: str, name: str, arguments: Any) -> str:
         patch.setattr(lab, "close", lambda: None)
         if name in ("add", "pull"):
             patch.chdir(Path(lab.address.removeprefix("sqlite:///")).parent)
+        if name == "ask-again":
+            arguments = f"{lab.inbox()[0].id} --pool inline"
         if name == "add":
             Path("new.csv").write_text("id,text\nT2,hello\n")
         if name == "pull":

@@ -320,6 +320,7 @@ def messages(lab, run, proposal):
         ms.TryOut(now, proposal, "dana"),
         ms.Judge(now, proposal, "dana", True),
         ms.Withdraw(now, proposal, "dana"),
+        ms.AskAgain(now, "dana", proposal),
         *(kind(now, "dana") for kind in (ms.Pause, ms.Resume, ms.Finish, ms.Attach)),
         ms.Prune(now, "dana", 3),
         ms.Want(now, "dana", ("held",)),

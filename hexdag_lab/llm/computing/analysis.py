@@ -41,6 +41,7 @@ from hexdag_lab.llm.working.runs import Works
 from hexdag_lab.llm.working.tool_loop import ANSWER_AGAIN
 from hexdag_lab.worker.code_inputs import Secret
 from hexdag_lab.worker.context import context
+from hexdag_lab.worker.files.watch import note_sandbox_files
 from hexdag_lab.worker.reporter.agent_link import AgentLink
 from hexdag_lab.worker.sandbox.answer_inputs import inputs_for_code
 from hexdag_lab.worker.sandbox.answers import return_type
@@ -117,6 +118,7 @@ class Analysis:
         words = await self._agent.converse(
             question, no_inputs, ctx.log, self._reader, lab_tools=[self._tries.toolset], supervisor=self
         )
+        note_sandbox_files(self._tries.read_files)
         return self._as_result(words)
 
     def _answer_turn(self) -> AnswerTurn:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from inspect import Parameter
 from typing import Any, NamedTuple, NotRequired, TypedDict
@@ -31,7 +31,7 @@ from hexdag_lab.core.dag.code.proposed_text.answer_function import (
 )
 from hexdag_lab.core.machine.volatile import moment_of_try
 from hexdag_lab.core.runs.computation import PRESENT_CODE, TRY_TOOL, Computation, TryOutput
-from hexdag_lab.core.runs.files import NO_FILES
+from hexdag_lab.core.runs.files import NO_FILES, Files
 from hexdag_lab.core.runs.run import NodeState, Tried
 from hexdag_lab.llm.working.tool_results import LabResult
 from hexdag_lab.scores.metrics import numbers_to_json
@@ -69,6 +69,7 @@ class TryRecord(TypedDict):
     is_mute: NotRequired[bool]  #: that function has returned None, and has drawn nothing
     figures_digest: NotRequired[str]
     lost_files: NotRequired[list[str]]  #: those that the try or that function has written
+    read_files: NotRequired[Any]  #: the encoded `Files` that the try has read
 
 
 class TriedFunction(NamedTuple):
@@ -115,6 +116,14 @@ class Tries:
         """Those of all tries so far, the latest last."""
         return [self._definitions[place] for place in sorted(self._definitions)]
 
+    @property
+    def read_files(self) -> Files:
+        """The files that the tries have read, each as it was at first. Words without code rest on them all."""
+        steps = (self._steps[place] for place in sorted(self._steps, reverse=True))
+        reads: list[Files] = [decode(step["read_files"]) for step in steps if "read_files" in step]
+        stamps = {(stamp.path, stamp.kind): stamp for files in reads for stamp in files.stamps}
+        return replace(reads[0], stamps=tuple(stamps[key] for key in sorted(stamps))) if reads else NO_FILES
+
     def call_present_code(self, source: str) -> TriedFunction:
         """Run the code that the node has already. This is a step too."""
         self._present_code = source
@@ -122,7 +131,7 @@ class Tries:
 
     def without_code(self, value: Any) -> TriedFunction:
         """Store the value of an answer in words alone, which then stands in for a function."""
-        outcome = CodeOutcome(printed="", plots=(), value=value, error="", trace="", seconds=0.0, files=NO_FILES)
+        outcome = CodeOutcome(printed="", plots=(), value=value, error="", trace="", seconds=0.0, files=self.read_files)
         return TriedFunction(source="", outcome="", pictures=(), tried=self._stored(outcome))
 
     def result_to_propose(self, definition: TriedFunction) -> Tried:
@@ -216,6 +225,8 @@ class Tries:
         step["text"] = "\n".join(lines) or prompts.NO_OUTPUT
         step["pictures"] = pictures[:MAX_PLOTS]
         step["lost_files"] = sorted({*step.get("lost_files", ()), *map(masked_text, outcome.lost_files)})
+        if outcome.files is not None and outcome.files.stamps:
+            step["read_files"] = encode(outcome.files)
         step["output"]["printed"] = printed
         step["output"]["seconds"] += outcome.seconds
         return step

@@ -230,8 +230,9 @@ class _Reply:
         self._job, self._confined = job, job.task.confined
         self.observer: RequestObserver | None = None  # only a sandbox has one
         self._may_read = job.readable is None or bool(job.readable.spelled)
-        is_watched_answer = self._may_read and self._confined.agent_code == "answer"
-        self.watch = AnswerWatch(job.task, self._confined.directory) if is_watched_answer else None
+        # A try counts too, because words without code rest on what it has read.
+        is_watched = self._may_read and self._confined.agent_code is not None
+        self.watch = AnswerWatch(job.task, self._confined.directory) if is_watched else None
         self._shared = SharedInputs(job.shared)
         self._report: dict[str, Any] = {}
         self._preview: ValueRef | None = None
@@ -251,7 +252,7 @@ class _Reply:
         if self._job.threads != ALL:
             world = world._replace(threads=ThreadLimits(lambda: self._job.threads))
         task = self._job.task._replace(timeout=None, durable=False, in_notebook=True)
-        if not self._may_read or self._confined.agent_code == "try":  # no result depends on a file
+        if not self._may_read:  # no result depends on a file
             task = task._replace(site=None, files=())
         execute(task, self._job.code, {}, self._hear, world)
 
