@@ -1,4 +1,4 @@
-"""The README's question runs as it is printed, with OpenAI's own SDK, against a server that refuses what OpenAI does."""
+"""The README's question runs as printed, with OpenAI's own SDK, against a server that refuses what OpenAI does."""
 
 import pytest
 
