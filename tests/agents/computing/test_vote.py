@@ -8,7 +8,6 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.core.machine.proposals.answer_reviews import approved_answer
 from hexdag_lab.core.machine.proposals.outcomes import lessons
-from hexdag_lab.testing.endpoint import Misbehaviour
 from tests.agents.computing.kit import APPROVE, COMPUTES, add_analyst, add_reviewer, python, sales_of
 from tests.agents.computing.voters import PATIENCE, answers_of, ask, results_of, total_times, voter, waiting_for
 
@@ -139,10 +138,9 @@ def test_without_a_reviewer_the_agents_with_other_work_vote(lab, serve):
 
 @pytest.mark.parametrize(
     ("ballot", "options"),
-    [(APPROVE, {"votes": False}), (Misbehaviour(status=401), {}), (APPROVE, {"cost": 1e-6, "price": (1000, 1000)})],
-    ids=["no voter", "down", "penniless"],
+    [(APPROVE, {"votes": False}), ({"reason": "I cannot tell", "decision": "abstain"}, {})],
+    ids=["no voter", "all abstain"],
 )
-@pytest.mark.filterwarnings("ignore:.*failed to vote")
 def test_an_answer_that_nobody_can_review_passes_as_not_reviewed(lab, serve, ballot, options):
     add_analyst(lab, serve, *total_times(1))
     add_reviewer(lab, serve, ballot, **options)
