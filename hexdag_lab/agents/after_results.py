@@ -12,6 +12,7 @@ No function here looks at later answers, so each request still begins with the o
 from __future__ import annotations
 
 from dataclasses import replace
+from typing import Any
 
 from pydantic_ai.messages import (
     ModelMessage,
@@ -47,7 +48,7 @@ def _with_reminder_in_result(request: ModelRequest) -> ModelRequest:
     match request.parts:
         case [*others, ToolReturnPart() as result, Reminder(content=reminder)]:
             text = f"{result.model_response_str(wrap_if_error=False)}\n\n{reminder}"
-            content = [text, *result.files] if result.files else text
+            content: Any = [text, *result.files] if result.files else text  # the lab's tools have no typed results
             return replace(request, parts=[*others, replace(result, content=content)])
     return request
 

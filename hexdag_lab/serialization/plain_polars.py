@@ -42,7 +42,7 @@ def parts(value: Any, place: Steps) -> tuple[Any, ...] | None:
     if kind == "Map":
         return "polars-map", value.map.entries()
     if isinstance(dtype, getattr(pl, "BaseExtension", ())):  # as a column of UUIDs from Arrow or Parquet
-        return "polars-extension", value.ext.storage(), dtype.ext_name(), dtype.ext_metadata()
+        return "polars-extension", value.ext.storage(), value.dtype.ext_name(), value.dtype.ext_metadata()
     if kind == "Object":
         return "polars-any", value.name, np.fromiter(value.to_list(), object, len(value))
     if kind in ("Decimal", "Binary", "Null"):

@@ -56,7 +56,7 @@ class AskedQuestion(Node[..., Any]):
         options = {field: getattr(spec, field) for field in ("name", "params", "agent", "inputs", "version")}
         super().__init__(spec.fn, options)
         self.__doc__ = type(self).__doc__
-        self._made = spec
+        self._made: NodeSpec = spec
         self._defined = DefinedNode(spec, (self, None))
         self._names = names  # in its brackets
         self._inputs = inputs

@@ -93,7 +93,7 @@ class _Converter:
         if isinstance(value, np.ndarray):
             return self._array(value, depth)
         if isinstance(value, np.record):
-            return tuple(self.convert(item, depth + 1) for item in value)
+            return tuple(self.convert(value[name], depth + 1) for name in value.dtype.names or ())
         return self._of_library(value, depth)
 
     def _of_library(self, value: Any, depth: int) -> Any:

@@ -128,3 +128,12 @@ def test_code_that_the_user_has_changed_may_return_anything():
     model = object()
 
     assert hx.plain_result(lambda: {"model": model})() == {"model": model}
+
+
+def test_the_import_of_the_decorator_stands_below_one_from_the_future():
+    from hexdag_lab.core.dag.code.display.exported_answers import _with_plain_result
+
+    code = "from __future__ import annotations\n\n\ndef answer(sales):\n    return sales\n"
+    namespace = {}
+    exec(_with_plain_result(code, "answer"), namespace)
+    assert namespace["answer"]((1, 2)) == (1, 2)

@@ -99,7 +99,7 @@ def _without_inputs(state: RunState, digests: Container[str]) -> RunState:
     for proposal in state.proposals.values():
         change = proposal.changeset
         if marks := pruned(change.inputs):
-            change = replace(change, inputs=change.inputs.updated(marks))
+            change = replace(change, inputs=FrozenDict({**change.inputs, **marks}))
             proposals = proposals.set(proposal.id, replace(proposal, changeset=change))
     return state._replace(inputs=state.inputs.updated(pruned(state.inputs)), versions=versions, proposals=proposals)
 

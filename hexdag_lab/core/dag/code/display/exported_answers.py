@@ -169,7 +169,7 @@ def _with_plain_result(code: str, name: str) -> str:
         return code
     lines.insert(first_line(function) - 1, "@plain_result\n")
     futures = [part for part in body_of(code) if isinstance(part, ast.ImportFrom) and part.module == "__future__"]
-    top = last_line(futures[-1]) if futures else 0  # no import may stand above those
+    top = last_line(futures[-1], lines) if futures else 0  # no import may stand above those
     gap = "\n\n" if lines[top].startswith(("@", "def ", "class ")) else ""
     lines.insert(top, f"from hexdag_lab import plain_result\n{gap}")
     return "".join(lines)
