@@ -7,10 +7,11 @@ from __future__ import annotations
 
 from hexdag_lab.core.dag.code.proposed_text.clock import reads_clock
 from hexdag_lab.core.dag.node import NodeSpec
-from hexdag_lab.core.runs.computation import Computation
-from hexdag_lab.core.runs.run import SETTLED
+from hexdag_lab.core.runs.computation import Computation, rows_digest
+from hexdag_lab.core.runs.inputs import taken
+from hexdag_lab.core.runs.run import SETTLED, NodeState
 
-from .state import RunState
+from .state import RunState, Version
 
 
 def is_volatile(spec: NodeSpec) -> bool:
@@ -23,6 +24,38 @@ def is_being_renewed(state: RunState, name: str) -> bool:
     record = state.nodes.get(name)
     is_running_again = record is not None and record.had_result and record.state not in SETTLED
     return is_running_again and is_volatile(state.dag.nodes[name])
+
+
+def has_same_result(state: RunState, version: Version, name: str) -> bool:
+    """Whether a volatile answer has the result of an earlier version, perhaps with its rows in another order."""
+    entry, now, then = state.dag.entries.get(name), state.nodes.get(name), version.nodes.get(name)
+    if entry is None or not is_volatile(entry.spec) or not (now and now.result and then and then.result):
+        return False
+    if now.result.sha256 and now.result.sha256 == then.result.sha256:
+        return True
+    rows = rows_digest(now.result, now.files)
+    if not rows or rows != rows_digest(then.result, then.files) or then.stale:
+        return False
+    # With other code or data, the order may be just what has changed, as in a ranking.
+    earlier = version.dag.entries[name]
+    return (
+        (earlier.spec.digest, earlier.wires) == (entry.spec.digest, entry.wires)
+        and all(version.inputs.get(key) == state.inputs.get(key) for key in taken(entry, state.inputs))
+        and all(version.nodes[wire.up].result == state.nodes[wire.up].result for wire in entry.wires)
+    )
+
+
+def has_failed_on_earlier_result(state: RunState, name: str) -> bool:
+    """Whether a volatile answer directly above a node has given another result since that node has failed."""
+    record = state.nodes.get(name)
+    if record is None or record.state is not NodeState.FAILED:
+        return False
+    for version in state.versions[:-1]:
+        then = version.nodes.get(name)
+        if then is not None and (then.state, then.fence) == (record.state, record.fence):
+            volatile = (up for up in state.dag.dependencies(name) if is_volatile(state.dag.nodes[up]))
+            return any(state.nodes[up].result and not has_same_result(state, version, up) for up in volatile)
+    return False
 
 
 def asked_at(state: RunState, name: str) -> float:

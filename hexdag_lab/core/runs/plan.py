@@ -217,6 +217,8 @@ class _Planner:
         """Plan the direct dependents of a node that gets another result. Those that have succeeded keep theirs."""
         for dependent in self.new.dependents(name):
             record = self.record_of(dependent)
+            if _failed(record) and self.changeset.handling.get(dependent, _DEFAULT_HANDLING).finished == "keep":
+                continue
             if _at_work(record):  # its work rests on the result that is replaced
                 self._restart(dependent)
             elif _lacked_input(record):  # it has failed or was skipped, and may succeed with the new result

@@ -418,13 +418,18 @@ class LiveGraph(FollowingRun):
             self.update()
         if name not in self.feed.state.nodes and name in self.sync.behind:
             raise self.why_missing(name)
+        self._await_answers_above(name, left())  # a failure may be outdated too
         value = awaited_result(self._connection, self.run_id, name, left())
         if self.deferred:
-            wait(self.feed, partial(refreshes.is_decided_above, name), left(), people_only)
-            self.update()
+            self._await_answers_above(name, left())
             value = awaited_result(self._connection, self.run_id, name, left())
         warn_of_outdated(self.view, [name])
         return value
+
+    def _await_answers_above(self, name: str, timeout: float | None) -> None:
+        if self.deferred:
+            wait(self.feed, partial(refreshes.is_decided_above, name), timeout, people_only)
+            self.update()
 
     def why_missing(self, name: str) -> Refused:
         """Return the error for a node whose cell is not in the graph."""

@@ -16,7 +16,12 @@ from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.machine.execution.pruning import is_pruned
 from hexdag_lab.core.machine.proposals.other_results import restored
 from hexdag_lab.core.machine.state import RunState, Version
-from hexdag_lab.core.machine.volatile import is_being_renewed, is_volatile
+from hexdag_lab.core.machine.volatile import (
+    has_failed_on_earlier_result,
+    has_same_result,
+    is_being_renewed,
+    is_volatile,
+)
 from hexdag_lab.core.runs.inputs import inputs_after, readers, taken
 from hexdag_lab.core.runs.plan import plan
 from hexdag_lab.core.runs.run import PASSED, NodeRecord, NodeState, Outcome, is_set_by_hand
@@ -89,7 +94,7 @@ def refresh(
 
     done = {name for name, rec in records.items() if name in back or rec.state in PASSED}
     running = {name for name, rec in records.items() if name not in back and rec.state in _AT_WORK}
-    retried = {*retried, *touched}
+    retried = {*retried, *touched, *(name for name in scope - postponed if has_failed_on_earlier_result(state, name))}
     failed = {name for name in retried if name in dag and records[name].state is NodeState.FAILED} - replaced - done
     roots = (old & scope & (done | (running & replaced))) | failed | due
     guarded = {name: why for name in scope if (why := _guard(state, dag, name, records[name], name in edited))}
@@ -122,6 +127,9 @@ def refresh(
         for name in (*replaced, *change.removed)
         if name in state.nodes
     }
+    for name in {down for up in due | (back.keys() - other) for down in dag.dependents(up)} - replaced - again:
+        if records[name].state is NodeState.FAILED:  # on the same input it would fail, pay and act once more
+            handling[name] = Handling(finished="keep")
     results = {**back, **dict.fromkeys(sorted(name for name in again - running if name in state.nodes))}
     results = {name: outcome for name, outcome in results.items() if outcome or _is_settled(records[name])}
     change = replace(change, handling=FrozenDict(handling)).with_results(results)
@@ -138,9 +146,9 @@ def expired_results(state: RunState, names: Collection[str]) -> dict[str, int]:
 
 
 def is_decided_above(name: str, state: RunState) -> bool:
-    """Whether a node's result no longer waits for a volatile answer above it."""
-    has_result = name in state.nodes and state.nodes[name].state in PASSED
-    return not has_result or not any(is_being_renewed(state, above) for above in state.dag.above(name))
+    """Whether a node's outcome no longer waits for a volatile answer above it."""
+    has_ended = name in state.nodes and _is_settled(state.nodes[name])
+    return not has_ended or not any(is_being_renewed(state, above) for above in state.dag.above(name))
 
 
 def _started_anyway(state: RunState, dag: Dag, change: Changeset) -> set[str]:
@@ -209,6 +217,11 @@ def _restorable(
     values = {name: _value(rec) for name, rec in state.nodes.items()}
     back, needed = dict[str, Outcome](), set(old)
 
+    def has_same_value(version: Version, name: str) -> bool:
+        if _value(version.nodes[name]) == values.get(name):
+            return True
+        return name not in needed and has_same_result(state, version, name)
+
     def fits(version: Version, name: str) -> bool:
         """Whether the node's result in `version` can be reused: its code, inputs and files are the present ones."""
         entry, then, rec = dag.entries[name], version.dag.entries.get(name), version.nodes.get(name)
@@ -226,7 +239,7 @@ def _restorable(
             and same_node(then.spec, entry.spec)
             and then.spec.answer == entry.spec.answer
             and all(version.inputs.get(key) == inputs.get(key) for key in taken(entry, {**version.inputs, **inputs}))
-            and all(_value(version.nodes[wire.up]) == values.get(wire.up) for wire in entry.wires)
+            and all(has_same_value(version, wire.up) for wire in entry.wires)
             and same_files(rec)
         )
 

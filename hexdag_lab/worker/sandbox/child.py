@@ -56,6 +56,7 @@ from . import landlock, libraries, private_folders, seccomp
 from .access import EditableFinder, path_rules
 from .answer_watch import AnswerWatch
 from .confine import confine_files
+from .database_copies import open_databases_in
 from .job import CRASH, REQUESTS, SIZES, SMALL, Job, PlainResult, SharedInputs
 from .landlock import WRITE, PathRule
 from .libc import PR_SET_PDEATHSIG, prctl
@@ -86,6 +87,8 @@ def main(server: int, parent: Path, channel: int, stdout: int, stderr: int, door
         if os.getpid() == pid:  # and not a fork that the node has made
             if reply.observer is not None:
                 reply.observer.log_written()
+                if job.task.confined is not None and job.task.confined.agent_code is not None:
+                    reply.observer.log_temporary(str(parent / str(pid) / "tmp"))
             reply.send()
         os._exit(0)
     except BaseException:
@@ -188,6 +191,8 @@ def _enter_sandbox(
     seccomp.restrict(abi, network=sandbox.network, gpu=sandbox.gpu, supervisor=supervisor)
 
     libraries.adapt(has_shared_memory=bool(shared), can_move=abi >= landlock.MOVES)
+    if confined.agent_code is not None:
+        open_databases_in(stand_in)
     observer = RequestObserver(log, stand_in, readable, writable, aliases)
     observer.install(network=sandbox.network)
     return observer

@@ -174,6 +174,12 @@ class RequestObserver:
             if not is_ignored(self._stand_in.twin(path), self._directory):
                 self._log.add("wrote", path)
 
+    def log_temporary(self, folder: str) -> None:
+        """Log the files that the code has left at the top of its temporary folder. Libraries make folders there."""
+        for entry in islice(os.scandir(folder), MOST_REQUESTS):
+            if entry.is_file() and not entry.name.startswith("."):
+                self._log.add("wrote", f"$TMPDIR/{entry.name}")
+
     def log_key(self, variable: str) -> None:
         """Log that a model client has a stand-in for its key. That matters only if a call fails."""
         self._log.add("key", variable, routine=True)

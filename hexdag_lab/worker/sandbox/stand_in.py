@@ -148,6 +148,15 @@ class StandInFolder:
         if self._is_link(path) and os.path.isfile(path):
             os.unlink(self.twin(path))
 
+    def allowed_file(self, name: str) -> str | None:
+        """Return the original of an allowed file that the code names in any way, and give it a twin; else None."""
+        path = os.path.abspath(os.path.expanduser(name))
+        original = self.original(path) or path
+        if not (os.path.isfile(original) and self._readable.covers(original)):
+            return None
+        self.reach(original)
+        return original
+
     def prepare_database(self, path: str) -> None:
         """Copy an SQLite file that has no index beside it. If it uses a log, even a reader has to make that file."""
         if not os.path.exists(os.path.realpath(path) + INDEX) and _uses_log(path):

@@ -242,6 +242,7 @@ def test_on_new_data_none_is_a_result(lab, serve):
         "def answer(sales):\n    sales.to_csv('clean.out')\n    return len(sales)\n",
         "import polars as pl\ndef answer(sales):\n    pl.DataFrame([1]).write_csv('clean.out')\n    return 1\n",
         f"sales.to_csv('clean.out')\n{TOTAL}",
+        "import tempfile\ndef answer(sales):\n    return sales.to_csv(tempfile.gettempdir() + '/clean.out')\n",
     ],
 )
 def test_the_model_is_told_once_that_a_file_is_not_kept(lab, serve, code):

@@ -156,7 +156,10 @@ def sqlite_with_log(path):
 
 
 @pytest.mark.parametrize("allowed", ["file", "folder"])
-@pytest.mark.parametrize("name", ["data/shop.db", "data/shop", "{}/data/shop.db", "file:data/shop.db?mode=ro"])
+@pytest.mark.parametrize(
+    "name",
+    ["data/shop.db", "data/shop", "{}/data/shop.db", "file:data/shop.db?mode=ro", "file:{}/data/shop.db?immutable=1"],
+)
 def test_sqlite_is_read_with_its_log_and_a_row_in_the_log_is_a_change(name, allowed, tmp_path):
     path = "data/shop.db" if ".db" in name else name
     with closing(sqlite_with_log(path)) as database:
@@ -170,8 +173,9 @@ def test_sqlite_is_read_with_its_log_and_a_row_in_the_log_is_a_change(name, allo
         assert change_since(outcome) == f"{path} changed"
 
 
-@pytest.mark.parametrize("path", ["data/shop.db", "data/shop"])
-def test_a_connection_that_only_reads_is_no_change_of_a_closed_database(path):
+@pytest.mark.parametrize("path", ["data/shop.db", "data/shop", "{}/data/shop.db", "{}/data/shop"])
+def test_a_connection_that_only_reads_is_no_change_of_a_closed_database(path, tmp_path):
+    path = path.format(tmp_path)
     sqlite_with_log(path).close()
     outcome = called(f"import os\nos.listdir('data')\n{SQLITE.format(path)}")
 
@@ -191,18 +195,40 @@ def test_a_link_to_a_database_leads_to_its_log_too():
         assert change_since(outcome) == "data/shop.db changed"
 
 
+@pytest.mark.parametrize("folder", ["data", "{}/data"])
 @pytest.mark.parametrize("allowed", ["data", "data/shop.duckdb"])
-def test_duckdb_that_the_user_holds_is_read_with_its_log_and_a_row_in_the_log_is_a_change(allowed):
+def test_duckdb_that_the_user_holds_is_read_with_its_log_and_a_row_in_the_log_is_a_change(allowed, folder, tmp_path):
     import duckdb
 
     with duckdb.connect("data/shop.duckdb") as database:
         database.execute("create table sales as select 1 as units; checkpoint; insert into sales values (2)")
-        outcome = called(DUCKDB.format("data/shop.duckdb"), hx.Sandbox(read=[allowed]))
+        outcome = called(DUCKDB.format(f"{folder.format(tmp_path)}/shop.duckdb"), hx.Sandbox(read=[allowed]))
         assert (outcome.value, change_since(outcome)) == (3, "")
 
         database.execute("insert into sales values (4)")
 
         assert change_since(outcome) == "data/shop.duckdb changed"
+
+
+@pytest.mark.parametrize("read_only", [False, True])
+@pytest.mark.parametrize("is_held", [False, True])
+def test_duckdb_opens_outside_the_working_folder_where_it_is_not_copied_in_advance(
+    tmp_path_factory, is_held, read_only
+):
+    import duckdb
+
+    path = tmp_path_factory.mktemp("elsewhere") / "shop.duckdb"
+    with duckdb.connect(path) as database:
+        database.execute("create table sales as select 1 as units; checkpoint; insert into sales values (2)")
+        if not is_held:
+            database.close()
+        body = DUCKDB.format(str(path)).replace(").execute", f", read_only={read_only}).execute")
+        outcome = called(body, hx.Sandbox(read=[path.parent]))
+        assert (outcome.value, change_since(outcome)) == (3, "")
+
+        with duckdb.connect(path) as writer:
+            writer.execute("insert into sales values (4)")
+            assert change_since(outcome) == f"{path} changed"
 
 
 @pytest.mark.parametrize("path", ["shop.db", "shop"])

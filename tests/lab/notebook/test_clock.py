@@ -5,6 +5,7 @@ import time
 
 import pytest
 
+import hexdag_lab as hx
 from hexdag_lab.core.dag.code.proposed_text.clock import reads_clock
 from hexdag_lab.core.machine.answers import computation_of
 from hexdag_lab.views.model.finding import finding_of
@@ -116,6 +117,34 @@ def test_an_action_below_is_neither_repeated_nor_marked_if_the_result_is_the_sam
     notebook.cell(f"run.wait({PATIENCE})")
 
     assert (attempts(run), run.outdated) == ({"first": 2, "mail": 1}, {})
+
+
+@pytest.mark.parametrize("rows", [30, 100_000])
+def test_rows_in_another_order_are_the_same_result(notebook, asked, rows):
+    table = f"__import__('pandas').DataFrame({{'units': range({rows})}})"
+    shuffled = f"%%ask first(sales)\nCompute <{table}.sample(frac=1).assign(year=__import__('time').gmtime().tm_year)>"
+    run = asked(shuffled, BELOW)
+
+    for _ in range(2):
+        notebook.cell(shuffled, "first")
+        notebook.get(f"second.result({PATIENCE})")
+
+    assert (attempts(run), run.outdated) == ({"first": 3, "second": 1}, {})
+
+
+@pytest.mark.parametrize("above", ["first", "second"])
+@pytest.mark.parametrize(("question", "count"), [(CONSTANT, 1), (MOMENT, 2)], ids=["same", "other"])
+def test_a_failed_node_below_starts_again_only_for_another_result(notebook, asked, question, count, above):
+    run = asked(question, BELOW)
+    notebook.cells(f"@hx.node\ndef mail({above}):\n    raise ValueError('no server')", "run = lab.live()")
+    with pytest.raises(hx.RunFailed):
+        notebook.get(f"run.wait({PATIENCE})")
+
+    notebook.cell(question, "first")
+    with pytest.raises(hx.RunFailed):
+        notebook.get(f"run.wait({PATIENCE})")
+
+    assert attempts(run) == {"first": 2, "second": count, "mail": count}
 
 
 def test_after_a_restart_it_alone_runs(notebook, team, asked):  # noqa: F811
