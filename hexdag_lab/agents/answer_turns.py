@@ -27,15 +27,28 @@ class AnswerTurn(NamedTuple):
     notes: tuple[str, ...]
     answer: int = 1  #: the number of the answer that is voted on
     turn: int = 1  #: the number of the request in its conversation
+    follows_words: bool = False  #: the task has an answer without code already. This is no part of the key
 
     @property
     def key(self) -> str:
         """The text under which it is recorded. It has no secret."""
         fields = self._asdict()
+        del fields["follows_words"]
         fields["question"] = masked_words(self.question)
         fields["inputs"] = sorted(self.inputs)
         fields["notes"] = [masked_words(note) for note in self.notes]
         return json.dumps(fields, ensure_ascii=False)
+
+    def as_numbered_in(self, old_prompts: list[str]) -> AnswerTurn:
+        """Return it with its number in release 0.11, where a note on words without code continued their conversation.
+
+        Such a conversation had no second reminder to define a function, so its last turn answers that too."""
+        if not (self.follows_words and self.notes):
+            return self
+        own_prompts = [prompt for prompt in old_prompts if prompt.count(_OLD_TASK_NOTES) <= len(self.notes)]
+        turns = (self._replace(turn=number) for number in range(1, len(old_prompts) + 1))
+        recorded_turns = [turn for turn in turns if any(map(turn.is_in_old_prompt, own_prompts))]
+        return recorded_turns[: self.turn][-1] if recorded_turns else self
 
     def is_in_old_prompt(self, prompt: str) -> bool:
         """Whether release 0.11 has recorded it with this prompt."""

@@ -167,7 +167,8 @@ def _rows_for(question: str, rows: list[_TapeRow]) -> tuple[str, list[_TapeRow]]
 def _rows_of_turn(turn: AnswerTurn, prompt: str, rows: list[_TapeRow]) -> tuple[str, list[_TapeRow]]:
     """Return the rows of a turn, and the prompt that they share."""
     key = turn.key
-    matches = [row for row in rows if row.turn == key or (row.turn is None and turn.is_in_old_prompt(row.question))]
+    old_turn = turn.as_numbered_in([row.question for row in rows if row.turn is None])
+    matches = [row for row in rows if row.turn == key or (row.turn is None and old_turn.is_in_old_prompt(row.question))]
     if not matches:
         return "", []
     # A tape may have the same question about two tables, or for two reviewers. Only the prompts tell those apart.

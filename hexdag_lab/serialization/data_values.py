@@ -6,6 +6,7 @@ No library is imported for that: a table is known by the names of its classes.
 from __future__ import annotations
 
 import re
+import sys
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from datetime import date, time, timedelta
@@ -25,6 +26,7 @@ from .preview_tables import TABLES, cell_of
 _BUILT_IN = frozenset({str, int, float, bool, bytes, type(None)})
 _SCALARS = (str, bytes, Number, date, time, timedelta, PurePath, UUID, range)
 CHUNK = 10_000  #: cells that are searched at once
+MAX_FIELDS = 500  #: of a Series that may be one row
 MIN_PIN = 1000  #: a smaller number under a name such as `wrong_passwords` is a count
 _TEXT_TYPE = re.compile(r"str|object|categor|enum|dictionary|binary|^<U|^\|S", re.IGNORECASE)
 
@@ -95,13 +97,21 @@ class SecretPlace(NamedTuple):
         return column if self.position is None else f"{column}, at position {self.position}"
 
 
-def is_records(value: Any) -> bool:
-    """Whether a value is a table in the form of a list of dicts."""
+def is_plain_table(value: Any) -> bool:
+    """Whether a value is a table in the form of a list of dicts, or of a dict of columns with several rows."""
+    if isinstance(value, dict):
+        heights = {len(column) if isinstance(column, list) else 0 for column in value.values()}
+        return len(heights) == 1 and heights.pop() > 1
     return isinstance(value, list | tuple) and bool(value) and all(isinstance(row, dict) for row in value)
 
 
+def is_lazy_table(value: Any) -> bool:
+    kind: type = type(value)
+    return ("polars", "LazyFrame") in _bases(kind)
+
+
 def secret_place(table: Any) -> SecretPlace | None:
-    """Find a secret in a table or in records: by the name of a column, or by the look of any cell."""
+    """Find a secret in a table, also a plain or a lazy one: by the name of a column, or by the look of any cell."""
     for name, column in _columns_with_texts(table):
         if _is_named_secret(name, column):
             return SecretPlace(name)
@@ -116,14 +126,38 @@ def has_secret_cells(table: Any) -> bool:
 
 def _columns_with_texts(table: Any) -> Iterator[tuple[str, Any]]:
     """Yield the columns in which a secret can be. A password may also be a number."""
-    if is_records(table):
+    if isinstance(table, dict):
+        yield from ((str(name), column) for name, column in table.items())
+        return
+    if is_plain_table(table):
         for name in dict.fromkeys(chain.from_iterable(table)):
             yield str(name), [row.get(name) for row in table]
         return
+    if is_lazy_table(table):
+        table = _collect_suspects(table)
     for name, column in [*_columns_and_index(table), *_loaded_variables(table)]:
         dtype = column.dtype if hasattr(column, "dtype") else column.type
         if _TEXT_TYPE.search(str(dtype)) or is_password_name(str(name)):
             yield str(name), column
+    yield from _passwords_in_row(table)
+
+
+def _passwords_in_row(table: Any) -> Iterator[tuple[str, list[str]]]:
+    """A Series may be one row of a table, such as `users.iloc[0]`. Its labels are then the names of the columns."""
+    kind: type = type(table)
+    if ("pandas", "Series") in _bases(kind) and len(table) <= MAX_FIELDS:
+        for label, cell in table.items():
+            if isinstance(cell, str) and is_password_name(str(label)):
+                yield str(label), [cell]
+
+
+def _collect_suspects(table: Any) -> Any:
+    """Read only the columns of a lazy table whose names may make them secrets. The whole may not fit into memory."""
+    polars = sys.modules["polars"]
+    try:
+        return table.select(list(map(polars.col, filter(_may_name_secret, table.collect_schema())))).collect()
+    except (polars.exceptions.PolarsError, OSError):  # then no code can read it either
+        return polars.DataFrame()
 
 
 def _loaded_variables(table: Any) -> list[tuple[Any, Any]]:
@@ -135,10 +169,14 @@ def _loaded_variables(table: Any) -> list[tuple[Any, Any]]:
     return [(name, variable.values.ravel()) for name, variable in variables.items() if variable._in_memory]
 
 
+def _may_name_secret(name: str) -> bool:
+    return is_password_name(name) or may_have_secret(snake_case(name))
+
+
 def _is_named_secret(name: str, column: Any) -> bool:
-    is_password = is_password_name(name)
-    if not is_password and not may_have_secret(snake_case(name)):
+    if not _may_name_secret(name):
         return False
+    is_password = is_password_name(name)
     counts = Counter[str]()
     for cells in _chunks(column):
         counts.update(map(_password_text if is_password else _text_of, cells))

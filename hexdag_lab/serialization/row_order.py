@@ -21,7 +21,7 @@ def unordered_digest(value: Any) -> str:
         return ""
     try:
         return _digest(value).hex()
-    except (TypeError, ValueError):  # such as a list in a cell of pandas
+    except (TypeError, ValueError):
         return ""
 
 
@@ -64,10 +64,15 @@ def _pandas_digest(table: Any) -> bytes:
     import pandas as pd
 
     index = table.index
-    has_labels = index.name is not None or not pd.api.types.is_integer_dtype(index)  # else it only counts the rows
-    hashes = pd.util.hash_pandas_object(table, index=has_labels, categorize=False)
-    header = pd.DataFrame(table).dtypes.astype(str).to_dict()
-    return _joined([ascii(header).encode(), np.sort(hashes.to_numpy()).tobytes()])
+    is_numbered = index.name is None and pd.api.types.is_integer_dtype(index)
+    has_labels = not (is_numbered and index.sort_values().equals(pd.RangeIndex(len(index))))  # such as years
+    frame = pd.DataFrame(table)
+    header = ascii(list(frame.dtypes.astype(str).items())).encode()
+    try:
+        hashes = pd.util.hash_pandas_object(table, index=has_labels, categorize=False)
+    except (TypeError, ValueError):  # such as a list in a cell
+        return _joined([header, _digest(list(frame.itertuples(index=has_labels, name=None)))])
+    return _joined([header, np.sort(hashes.to_numpy()).tobytes()])
 
 
 def _polars_digest(table: Any) -> bytes:

@@ -9,7 +9,14 @@ from hexdag_lab.core.base.secrets import is_secret_name
 from hexdag_lab.core.dag.code.proposed_text.answer_function import python_names
 from hexdag_lab.core.dag.code.secrets import masked
 from hexdag_lab.core.dag.tasks import ESCAPED_INPUTS, TEXT
-from hexdag_lab.serialization.data_values import SecretPlace, is_records, is_table, leaves_of, secret_place
+from hexdag_lab.serialization.data_values import (
+    SecretPlace,
+    is_lazy_table,
+    is_plain_table,
+    is_table,
+    leaves_of,
+    secret_place,
+)
 
 MAX_DEPTH = 2  #: levels of objects whose attributes are searched: a client, and its settings
 #: how a task's agent gets an input or a node that is called "task". Code has no use for the task's text
@@ -46,13 +53,13 @@ class Secret(NamedTuple):
 
 def secret_in(name: str, value: Any, depth: int = 0) -> Secret | None:
     """Find a secret in a value: as its text, among its items, in the cells of a table, or as an attribute."""
-    if is_records(value) and not is_secret_name(name):
+    if is_plain_table(value) and not is_secret_name(name):
         if (place := secret_place(value)) is not None:
             return Secret(place)
     elif masked(name, value) is not value:
         return Secret()
     for leaf in leaves_of(value):
-        if is_table(leaf):
+        if is_table(leaf) or is_lazy_table(leaf):
             if (place := secret_place(leaf)) is not None:
                 return Secret(place)
         elif depth < MAX_DEPTH and secret_in("", dict(getattr(leaf, "__dict__", {})), depth + 1) is not None:

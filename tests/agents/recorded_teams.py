@@ -141,6 +141,16 @@ def answer_in_words(witness, **model):
         return ask_analyst(lab, model, "What is a median?").wait(60)["answer"]
 
 
+def notes_on_words(witness, **model):
+    with hx.Lab(pool="inline", store="memory://") as lab:
+        run = ask_analyst(lab, model)
+        results = [run.wait(60)["answer"]]
+        for note in ("Say it in figures", "Compute it"):
+            run.steer("answer", note)
+            results.append(run.wait(60)["answer"])
+        return results
+
+
 def defines(expression):
     return ToolCall("python", {"code": f"def answer(units):\n    return {expression}\n"})
 
@@ -175,5 +185,6 @@ COMPUTING_TEAMS = {
         (6, "Six units.", ["it counts rows", "it takes one row", "it serves the goal"]),
     ),
     "answer_with_a_note": Team(answer_with_a_note, [*SUM, *LARGEST, YES], (6, 3, "At most three.")),
+    "notes_on_words": Team(notes_on_words, ["Five.", "Five.", "5", *SUM], ["Five.", "5", 6]),
     "answer_in_words": Team(answer_in_words, ["The middle value.", "The middle value.", YES], "The middle value."),
 }

@@ -57,7 +57,7 @@ _EVERYDAY_NAME = re.compile(
     rf"(?!(?:{_OF_LOGIN.pattern}|db|login)\w*_)(?:\w+_)?(?:credentials?|auth(?:orization)?|token)(?:_?\d)?"
     rf"|{_ASKS.pattern}\w+|trade_secret|(?:password|secret)_(?:level|policy|required|reset|state|status|strength)"
 )
-_WORD = r"(?:[^\W\d_][^\W\dA-Z_]{0,19}|[A-Z]{1,15}|[A-Za-z]{1,4})"
+_WORD = r"(?:[^\W\d_][^\W\dA-Z_]{0,19}|[A-Z]{1,15}|[A-Za-z]{1,4}|(?<= )\d{1,2})"
 _WORDS = re.compile(rf"(?!(?i:bearer|basic) )(?!.*[a-z]{{3}}/[a-z])(?:{_WORD}(?:[ .,/&'()_-]+|$)){{1,8}}")
 
 _PROGRAM_FIELDS = ("command", "cmd", "program", "executable")

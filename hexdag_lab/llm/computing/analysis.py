@@ -122,7 +122,9 @@ class Analysis:
         return self._as_result(words)
 
     def _answer_turn(self) -> AnswerTurn:
-        return AnswerTurn("run", self._question, tuple(self._inputs), tuple(self._reader.notes))
+        answer, notes = self._computation.answer, tuple(self._reader.notes)
+        follows_words = answer is not None and not answer.source
+        return AnswerTurn("run", self._question, tuple(self._inputs), notes, follows_words=follows_words)
 
     # -- the prompt
 

@@ -9,7 +9,7 @@ from hexdag_lab.core.base.errors import NoRetry, SchemaError
 from hexdag_lab.core.dag.code.proposed_text.answer_function import parameters_in
 from hexdag_lab.core.dag.tasks import do_task
 from hexdag_lab.core.runs.inputs import names_no_input, taken_by_parameter
-from hexdag_lab.serialization.data_values import SecretPlace, is_records, is_table, leaves_of
+from hexdag_lab.serialization.data_values import SecretPlace, is_lazy_table, is_plain_table, is_table, leaves_of
 from hexdag_lab.worker.code_inputs import Secret, secret_in, variable_names
 from hexdag_lab.worker.context import RunContext
 
@@ -37,7 +37,8 @@ def _is_for_others(ctx: RunContext, name: str, place: SecretPlace, values: Mappi
     """Whether a table has logins that a task only meets because it gets all inputs. One stray cell makes no logins."""
     if place.position is not None or not names_no_input(ctx.dag.entries[ctx.node]):
         return False
-    has_other_table = any(map(is_records, values.values())) or any(map(is_table, leaves_of(values)))
+    has_other_table = any(map(is_plain_table, values.values()))
+    has_other_table |= any(is_table(leaf) or is_lazy_table(leaf) for leaf in leaves_of(values))
     return has_other_table or any(taken_by_parameter(entry, {name: None}) for entry in ctx.dag.entries.values())
 
 

@@ -109,3 +109,19 @@ def test_the_digest_of_rows_ignores_their_order_and_nothing_else(shape):
 
     assert digest(("north", 1), ("south", 5)) == digest(("south", 5), ("north", 1))
     assert digest(("north", 1), ("south", 5)) != digest(("north", 5), ("south", 1))
+
+
+def test_years_are_labels_also_in_an_index_without_a_name():
+    import pandas as pd
+
+    units = pd.Series([1, 5], index=[2023, 2024])
+    assert unordered_digest(units) == unordered_digest(units.iloc[::-1])
+    assert unordered_digest(units) != unordered_digest(units.set_axis([2024, 2025]))
+
+
+def test_rows_with_lists_may_come_in_any_order():
+    import pandas as pd
+
+    orders = pd.DataFrame({"region": ["north", "south"], "units": [[1], [2, 3]]})
+    assert unordered_digest(orders) == unordered_digest(orders.iloc[::-1].reset_index(drop=True))
+    assert unordered_digest(orders) != unordered_digest(orders.assign(units=[[2, 3], [1]]))

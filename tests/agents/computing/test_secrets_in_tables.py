@@ -14,6 +14,7 @@ HARMLESS = [
     ("Credentials", ["M.D.", "RN", "MD, PhD", "PA-C", "MD/PhD", None] * 20),
     ("prior_authorization", ["approved", "denied", "not needed"]),  # as after grouping
     ("AUTHORIZATION", ["Approved", "PENDING"] * 20),
+    ("authorization", ["Level 1", "Level 2", "N/A"] * 20),
     ("token", ["Bitcoin Cash", "Ethereum Classic"] * 20),
     ("has_password", ["yes", "no", "never asked"] * 20),
     ("PWD", ["Y", "N"] * 20),
@@ -71,6 +72,29 @@ def test_one_cell_is_found_far_down(table_of, cell, monkeypatch):
 @pytest.mark.parametrize("cell", [{"password": "sunflower"}, [LINK], LINK.encode()])
 def test_so_is_a_secret_inside_a_cell(cell):
     assert secret_place(pd.DataFrame({"settings": [*[None] * 50, cell]})) == SecretPlace("settings", 50)
+
+
+def test_a_dict_of_columns_is_a_table():
+    assert take_value("staff", {"credentials": ["M.D.", "RN"], "password": ["yes", "no"]}).variable == "staff"
+    with pytest.raises(hx.Refused, match="the column 'remark', at position 1"):
+        take_value("orders", {"units": [1, 2], "remark": ["fine", LINK]})
+
+
+def test_a_lazy_table_is_refused_by_the_name_of_a_column(tmp_path):
+    pl = pytest.importorskip("polars")
+    pl.DataFrame({"credentials": ["M.D.", "RN"], "password": WORDS[:2]}).write_parquet(tmp_path / "staff.parquet")
+    staff = pl.scan_parquet(tmp_path / "staff.parquet")
+    assert take_value("staff", staff.drop("password")).variable == "staff"
+    assert take_value("staff", staff.select(pl.len())).variable == "staff"
+    with pytest.raises(hx.Refused, match="the column 'password'"):
+        take_value("staff", staff)
+
+
+def test_one_row_of_a_table_keeps_its_password():
+    users = pd.DataFrame({"name": ["ada"], "password": ["sunflower"]})
+    assert take_value("gaps", users.isna().sum()).variable == "gaps"
+    with pytest.raises(hx.Refused, match="the column 'password'"):
+        take_value("user", users.iloc[0])
 
 
 def test_a_variable_of_xarray_is_searched():
