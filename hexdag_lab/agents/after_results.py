@@ -90,13 +90,13 @@ def _add_part(turns: list[ModelMessage], part: ModelRequestPart, request: ModelR
         part = UserPromptPart(part.content)  # a remark of pydantic-ai; such servers take that role only at the start
     if isinstance(part, UserPromptPart) and isinstance(previous, UserPromptPart):
         turns.pop()
-        part = _joined(previous, part)
+        part = _join_prompts(previous, part)
     elif isinstance(part, UserPromptPart) and isinstance(previous, ToolReturnPart):
         turns.append(ModelResponse([TextPart(ACKNOWLEDGEMENT)]))
     turns.append(replace(request, parts=[part]))
 
 
-def _joined(first: UserPromptPart, second: UserPromptPart) -> UserPromptPart:
+def _join_prompts(first: UserPromptPart, second: UserPromptPart) -> UserPromptPart:
     if isinstance(first.content, str) and isinstance(second.content, str):
         return UserPromptPart(f"{first.content}\n\n{second.content}")
     return UserPromptPart([*_items_of(first), *_items_of(second)])

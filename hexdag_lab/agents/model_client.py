@@ -281,9 +281,9 @@ async def _tool_result(tools: Mapping[str, ModelTool], call: ToolCallPart) -> st
         return f"Error: {framed(error, tool.name)}"
     if isinstance(result, str):
         return result
-    return [await asyncio.to_thread(_scaled, each) if isinstance(each, ToolImage) else each for each in result]
+    return [await asyncio.to_thread(_scale_picture, each) if isinstance(each, ToolImage) else each for each in result]
 
 
-def _scaled(image: ToolImage) -> BinaryContent:
+def _scale_picture(image: ToolImage) -> BinaryContent:
     file = ShownPicture(image.data).file or image
     return BinaryContent(file.data, media_type=file.media_type)

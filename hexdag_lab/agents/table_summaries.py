@@ -132,7 +132,8 @@ class _PandasTable:
         return ValueCounts(frequent, len(values), distinct + len(values) - len(thinned), int((numbers > 1).sum()))
 
     def _thin_out(self, values: Any) -> Any:
-        numpy, pandas = sys.modules["numpy"], sys.modules["pandas"]
+        numpy = sys.modules["numpy"]
+        pandas = sys.modules["pandas"]
         if values.dtype.kind == "O":
             hashes = numpy.fromiter(map(hash, values.to_numpy(object)), "int64", len(values))
         else:
@@ -397,5 +398,6 @@ def _cut_text(text: str, most: int) -> str:
     if len(text) <= most:
         return text
     half = most // 2
-    start, end = masked_text(text[: half + MAX_SECRET]), masked_text(text[-half - MAX_SECRET :])
+    start = masked_text(text[: half + MAX_SECRET])
+    end = masked_text(text[-half - MAX_SECRET :])
     return f"{start[:half]}…[{len(text) - 2 * half:,} cut]…{end[-half:]}"

@@ -49,7 +49,8 @@ def checked_state(connection: Connection, run_id: str) -> RunState:
 
 def compare_files(feed: Feed, site: LabLocation) -> FileMarks:
     """Return the marks that a run's state lacks, and show them on its screens. This needs neither leader nor store."""
-    disk, marks = Disk(site), []
+    disk = Disk(site)
+    marks = []
     for name, rec in feed.state.nodes.items():
         if rec.files is not None and rec.files.stamps and rec.state is NodeState.SUCCEEDED:
             why = disk.change(rec.files)

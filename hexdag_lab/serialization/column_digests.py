@@ -25,18 +25,18 @@ def _columns(value: Any, folder: str, depth: int) -> set[str]:
         return {f"column {name!r}" for name in _names_in_table(value)}
     if not depth:
         return set()
-    found = set[str]()
+    columns = set[str]()
     if isinstance(value, dict):
         for key, part in value.items():
-            found |= {f"{key!r}: {column}" for column in _columns(part, folder, depth - 1)}
+            columns |= {f"{key!r}: {column}" for column in _columns(part, folder, depth - 1)}
             if isinstance(part, list):  # as in {"units": [1, 2]}. The keys of {"north": 1} are data
-                found.add(f"column {key!r}")
+                columns.add(f"column {key!r}")
     elif isinstance(value, list | tuple | set | frozenset):
         for part in value:
-            found |= _columns(part, folder, depth - 1)
+            columns |= _columns(part, folder, depth - 1)
             if isinstance(part, dict):  # a row
-                found |= {f"column {key!r}" for key in part}
-    return found
+                columns |= {f"column {key!r}" for key in part}
+    return columns
 
 
 def _names_in_table(table: Any) -> list[Any]:

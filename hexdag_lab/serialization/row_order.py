@@ -28,13 +28,15 @@ def unordered_digest(value: Any) -> str:
 def _digest(value: Any) -> bytes:
     if _is_dict_of_columns(value):  # to sort each column alone would tear the rows apart
         rows = list(zip(*value.values(), strict=True))
-        return _joined([plain.dumps(list(value)), _digest(rows)])
+        return _digest_of_parts([plain.dumps(list(value)), _digest(rows)])
     if isinstance(value, dict):
-        return _joined(sorted(_joined([plain.dumps(key), _digest(part)]) for key, part in value.items()))
+        return _digest_of_parts(
+            sorted(_digest_of_parts([plain.dumps(key), _digest(part)]) for key, part in value.items())
+        )
     if isinstance(value, tuple):
-        return _joined(map(_digest, value))
+        return _digest_of_parts(map(_digest, value))
     if isinstance(value, list):
-        return _joined(sorted(_list_rows(value)))
+        return _digest_of_parts(sorted(_list_rows(value)))
     match _library_of_table(value):
         case "pandas":
             return _pandas_digest(value)
@@ -71,8 +73,8 @@ def _pandas_digest(table: Any) -> bytes:
     try:
         hashes = pd.util.hash_pandas_object(table, index=has_labels, categorize=False)
     except (TypeError, ValueError):  # such as a list in a cell
-        return _joined([header, _digest(list(frame.itertuples(index=has_labels, name=None)))])
-    return _joined([header, np.sort(hashes.to_numpy()).tobytes()])
+        return _digest_of_parts([header, _digest(list(frame.itertuples(index=has_labels, name=None)))])
+    return _digest_of_parts([header, np.sort(hashes.to_numpy()).tobytes()])
 
 
 def _polars_digest(table: Any) -> bytes:
@@ -83,10 +85,10 @@ def _polars_digest(table: Any) -> bytes:
         hashes = frame.hash_rows()
     except (pl.exceptions.PolarsError, pl.exceptions.PanicException) as error:  # older releases, on nested columns
         raise TypeError(error) from error
-    return _joined([ascii(frame.schema).encode(), hashes.sort().to_numpy().tobytes()])
+    return _digest_of_parts([ascii(frame.schema).encode(), hashes.sort().to_numpy().tobytes()])
 
 
-def _joined(parts: Iterable[bytes]) -> bytes:
+def _digest_of_parts(parts: Iterable[bytes]) -> bytes:
     digest = sha256()
     for part in parts:
         digest.update(len(part).to_bytes(8))

@@ -89,7 +89,8 @@ def input_marks(state: RunState, name: str) -> FrozenDict[InputMark]:
 
 def result_digest(state: RunState, name: str) -> str:
     """Identify a node's result. With the same inputs and files, an answer's rows in another order are the same."""
-    entry, record = state.dag.entries[name], state.nodes[name]
+    entry = state.dag.entries[name]
+    record = state.nodes[name]
     answer, result = entry.spec.answer, record.result
     assert result is not None
     if answer is None or answer.result_digest == result.sha256 or answer.is_edited:

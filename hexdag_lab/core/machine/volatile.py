@@ -28,7 +28,9 @@ def is_being_renewed(state: RunState, name: str) -> bool:
 
 def has_same_result(state: RunState, version: Version, name: str) -> bool:
     """Whether a volatile answer has the result of an earlier version, perhaps with its rows in another order."""
-    entry, now, then = state.dag.entries.get(name), state.nodes.get(name), version.nodes.get(name)
+    entry = state.dag.entries.get(name)
+    now = state.nodes.get(name)
+    then = version.nodes.get(name)
     if entry is None or not is_volatile(entry.spec) or not (now and now.result and then and then.result):
         return False
     if now.result.sha256 and now.result.sha256 == then.result.sha256:
@@ -60,7 +62,8 @@ def has_failed_on_earlier_result(state: RunState, name: str) -> bool:
 
 def asked_at(state: RunState, name: str) -> float:
     """Return the time of the version that has given a node its present task. A replay of that task gets the same."""
-    digest, first = state.dag.nodes[name].digest, state.versions[-1]
+    digest = state.dag.nodes[name].digest
+    first = state.versions[-1]
     for version in reversed(state.versions[:-1]):
         spec = version.dag.nodes.get(name)
         if spec is None or spec.digest != digest or version.nodes[name].state in SETTLED:

@@ -84,7 +84,7 @@ def _inputs_above(
         graph.update()  # the cell before may have defined a task
     state = _state_of_run(shell, connection)
     asked = questions_in(shell).of_run(connection, state.run)
-    found: dict[str, Source] = {}
+    sources: dict[str, Source] = {}
     has_question = False
     for given, node in named.items():
         if isinstance(node, str):
@@ -96,7 +96,7 @@ def _inputs_above(
             inputs = None
         has_question |= inputs is not None
         for variable, source in (inputs or {}).items():
-            if variable not in named and found.setdefault(variable, source) != source:
+            if variable not in named and sources.setdefault(variable, source) != source:
                 problem = f"the questions in the brackets have different data as {variable}"
                 fix = f"run their cells again, or name {variable} in the brackets"
                 raise Refused(problem, rule="question-input", fix=fix)
@@ -105,16 +105,18 @@ def _inputs_above(
         raise Refused(
             "three dots stand for the inputs of the questions in the brackets", rule="question-input", fix=fix
         )
-    return found
+    return sources
 
 
 def _inputs_of(state: RunState, asked: Mapping[str, AskedQuestion], node: str) -> dict[str, Source] | None:
     """Return the inputs of a question or another task that computes, by name; None for any other node."""
     if node in asked:
-        spec, stored = asked[node].spec, present_inputs(state, asked[node])
+        spec = asked[node].spec
+        stored = present_inputs(state, asked[node])
         sources = dict(spec.inputs)
     elif node in state.dag and computes(state, state.dag.nodes[node]):
-        spec, stored = state.dag.nodes[node], state.inputs
+        spec = state.dag.nodes[node]
+        stored = state.inputs
         sources = run_inputs_for(state, node) | upstreams_for(state.dag.entries[node])
     else:
         return None

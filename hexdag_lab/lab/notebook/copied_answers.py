@@ -72,9 +72,9 @@ def copied_answer(connection: Connection, question: NewQuestion) -> CopiedAnswer
         if latest is not None and latest.at >= changed_at:
             break
         with suppress(HexdagError, OSError):  # a run or an input that cannot be read only costs a model's calls
-            found = _copy_from(connection, connection.read(run), others[run], question)
-            if found is not None and (latest is None or found.at > latest.at):
-                latest = found
+            copy = _copy_from(connection, connection.read(run), others[run], question)
+            if copy is not None and (latest is None or copy.at > latest.at):
+                latest = copy
     return latest
 
 
@@ -86,14 +86,14 @@ def key_of(spec: NodeSpec) -> str:
 async def _record(key: str, run: str, notebook: str, store: Store) -> dict[str, str]:
     """Add a run to those that ask a question. Return the notebooks of all, by run."""
     while True:
-        found = await store.get(key)
-        notebooks: dict[str, str] = json.loads(found.data) if found else {}
+        entry = await store.get(key)
+        notebooks: dict[str, str] = json.loads(entry.data) if entry else {}
         if notebooks.get(run) == notebook:
             return notebooks
         notebooks[run] = notebook
         while len(data := json.dumps(notebooks).encode()) > store.limits.value:
             del notebooks[next(iter(notebooks))]
-        if not isinstance(await store.commit({key: found.rev if found else 0}, {key: data}), CommitRefused):
+        if not isinstance(await store.commit({key: entry.rev if entry else 0}, {key: data}), CommitRefused):
             return notebooks
 
 
@@ -160,7 +160,9 @@ def _answers(source: RunState, spec: NodeSpec) -> bool:
 
 def _may_take(connection: Connection, source: RunState, answer: CodeAnswer, question: NewQuestion) -> bool:
     """Whether an answer is by the present model, and a copy would neither skip a review nor show what was hidden."""
-    spec, state, agent = question.spec, question.state, question.spec.agent or ""
+    spec = question.spec
+    state = question.state
+    agent = question.spec.agent or ""
     if agent not in state.seats or agent not in source.seats:
         return False
     model = answer.model or source.seats[agent].family.partition("/")[2]  # answers of 0.11 do not name their model

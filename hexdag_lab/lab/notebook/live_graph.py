@@ -335,25 +335,27 @@ class LiveGraph(FollowingRun):
         """Look for the notebook's nodes, and note those whose cells have run."""
         self.modules.look()
         nodes = self._definitions.scan(without=asked_questions.AskedQuestion)
-        found = {name: one for name, one in nodes.items() if not one.by_hand or name in self._given}
+        definitions = {name: node for name, node in nodes.items() if not node.by_hand or name in self._given}
         for name in self._left_to_planners():
-            found.pop(name, None)
+            definitions.pop(name, None)
         if self.only_questions:
-            found = {}
+            definitions = {}
         # A question counts only in the variable of its name, and only in the run where it was asked.
         self.questions = asked_questions.questions_in(self.shell).of_run(self._connection, self.run_id)
-        found |= {name: one._defined for name, one in self.questions.items()}
+        definitions |= {name: node._defined for name, node in self.questions.items()}
         before = self.defined
-        made = [
-            name for name, one in found.items() if one is not before.get(name) and not one.is_from(before.get(name))
+        new_names = [
+            name
+            for name, node in definitions.items()
+            if node is not before.get(name) and not node.is_from(before.get(name))
         ]
-        functions = [name for name in made if name not in self.questions]  # a question's cell shows it itself
-        self._made += [name for name in functions if not found[name].has_cell_of(self.defined.get(name))]
-        self._wanted.update(made)
-        self._expired |= refreshes.expired_results(self.feed.state, made)
-        self._retried.update(self._ever.intersection(made))  # after a restart, a failure is not repeated
-        self._ever.update(found)
-        self.defined = found
+        functions = [name for name in new_names if name not in self.questions]  # a question's cell shows it itself
+        self._made += [name for name in functions if not definitions[name].has_cell_of(self.defined.get(name))]
+        self._wanted.update(new_names)
+        self._expired |= refreshes.expired_results(self.feed.state, new_names)
+        self._retried.update(self._ever.intersection(new_names))  # after a restart, a failure is not repeated
+        self._ever.update(definitions)
+        self.defined = definitions
 
     def _left_to_planners(self) -> set[str]:
         """The catalog's nodes that, with a goal, run only as part of a plan, although cells define them."""
@@ -508,7 +510,7 @@ class LiveGraph(FollowingRun):
             self._asked = None
         settled = self._settled.names(state, self.questions)
         nodes = {name: state.dag.nodes[name] for name in sorted(dict(state.nodes.items()).keys() - settled)}
-        defined = {name: one for name, one in self.defined.items() if name not in settled}
+        defined = {name: node for name, node in self.defined.items() if name not in settled}
         questions = {name: self.questions[name] for name in defined.keys() & self.questions.keys()}
         others = approved_cells.borrowed(
             state, nodes, defined, self.shell.user_ns, self.owner, self._connection.shipping
@@ -516,8 +518,8 @@ class LiveGraph(FollowingRun):
         if self._inputs is not None:
             self._inputs.forget_pruned(state.inputs, self._connection.shipping.renew)
         inputs = state.inputs if self._inputs is None else self._inputs.update(self.shell.user_ns)
-        reverted = {name for name, one in questions.items() if asked_questions.has_lost_inputs(state, one)}
-        origins = {name: one.origin[0] for name, one in defined.items() if name not in reverted}
+        reverted = {name for name, node in questions.items() if asked_questions.has_lost_inputs(state, node)}
+        origins = {name: node.origin[0] for name, node in defined.items() if name not in reverted}
         specs = [_as_given(state.dag, self.defined[name]) for name in origins]
         update_to = partial(
             graph_updates.graph_update,
@@ -534,10 +536,10 @@ class LiveGraph(FollowingRun):
             found = update_to([spec for spec in specs if spec.name not in self.held_code])
         self._agreed.update(found.agreed)
         self._settled.add(questions[name] for name in questions.keys() & (found.agreed.keys() - found.differing))
-        behind = others.behind | {name: one.problem for name, one in defined.items() if one.problem}
+        behind = others.behind | {name: node.problem for name, node in defined.items() if node.problem}
         behind |= {name: f"nothing fills its parameter {param!r}" for name, param in found.waiting.items()}
         behind |= {name: _OTHER_DATA for name in reverted if name in state.dag}
-        problem = "\n".join(f"{name} stays as it is: {one.problem}" for name, one in defined.items() if one.problem)
+        problem = "\n".join(f"{name} stays as it is: {node.problem}" for name, node in defined.items() if node.problem)
         held = dict[str, str]()
         seconds = 0.0
         asked = ""

@@ -149,7 +149,11 @@ class Questions:
         """Return the questions that were asked in a run, and are still in their variables."""
         place = connection, run_id
         asked = self._asked.items()
-        return {name: one for name, (one, _) in asked if one._place == place and self._namespace.get(name) is one}
+        return {
+            name: question
+            for name, (question, _) in asked
+            if question._place == place and self._namespace.get(name) is question
+        }
 
 
 _questions: WeakKeyDictionary[InteractiveShell, Questions] = WeakKeyDictionary()
@@ -206,31 +210,35 @@ def pass_down(state: RunState, asked: Mapping[str, AskedQuestion], question: Ask
     for name in _questions_below(state, asked, question.name):
         follow_up = asked[name]
         inputs = present_inputs(state, follow_up)
-        if inherited := _inherited(follow_up.spec, inputs, changes):
+        if inherited := _inherited_inputs(follow_up.spec, inputs, changes):
             follow_up._inputs = {**follow_up._inputs, **inputs, **inherited}
             follow_up._version = state.version
 
 
 def _questions_below(state: RunState, asked: Mapping[str, AskedQuestion], name: str) -> set[str]:
     """Return the `asked` questions that build on a node. One that waits for its vote is not in the graph yet."""
-    found, latest = set[str](), {name}
+    followers = set[str]()
+    latest = {name}
     while latest:
-        found |= latest | state.dag.below(*(node for node in latest if node in state.dag))
-        latest = {other for other in asked.keys() - found if not found.isdisjoint(asked[other].spec.inputs.values())}
-    return (found - {name}) & asked.keys()
+        followers |= latest | state.dag.below(*(node for node in latest if node in state.dag))
+        latest = {
+            other for other in asked.keys() - followers if not followers.isdisjoint(asked[other].spec.inputs.values())
+        }
+    return (followers - {name}) & asked.keys()
 
 
 def _changed_variables(question: AskedQuestion, old_inputs: Mapping[str, ValueRef]) -> dict[tuple[str, str], ValueRef]:
     """Return the new value of each variable that has changed, by the variable and the hash of its old value."""
     changes = {}
     for variable, key in own_inputs(question.spec).items():
-        old, new = old_inputs.get(key), question._inputs[key]
+        old = old_inputs.get(key)
+        new = question._inputs[key]
         if old is not None and old.sha256 != new.sha256:
             changes[variable, old.sha256] = new
     return changes
 
 
-def _inherited(
+def _inherited_inputs(
     spec: NodeSpec, inputs: Mapping[str, ValueRef], changes: Mapping[tuple[str, str], ValueRef]
 ) -> dict[str, ValueRef]:
     """Return the new values for those inputs of a question that have the old value of a changed variable."""
@@ -259,7 +267,7 @@ def with_own_inputs(
         merged |= question._inputs
         if question.name in state.dag and (changes := _changed_variables(question, state.inputs)):
             for name in state.dag.below(question.name) - cells.keys():
-                merged |= _inherited(state.dag.nodes[name], state.inputs, changes)
+                merged |= _inherited_inputs(state.dag.nodes[name], state.inputs, changes)
     return merged
 
 

@@ -122,7 +122,8 @@ class Analysis:
         return self._as_result(words)
 
     def _answer_turn(self) -> AnswerTurn:
-        answer, notes = self._computation.answer, tuple(self._reader.notes)
+        answer = self._computation.answer
+        notes = tuple(self._reader.notes)
         follows_words = answer is not None and not answer.source
         return AnswerTurn("run", self._question, tuple(self._inputs), notes, follows_words=follows_words)
 

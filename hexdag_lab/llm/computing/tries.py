@@ -97,7 +97,8 @@ class Tries:
         self._codes: dict[TryPlace, str] = {}
         self._present_code = ""
         self._keep = partial(keep_blob, ctx, services)
-        self._computation, self.matter = ctx.task.computation, _matter_of(ctx.task.computation)
+        self._computation = ctx.task.computation
+        self.matter = _matter_of(ctx.task.computation)
         self._is_sandboxed = ctx.task.computation.sandbox is not None
         self._has_fault = False
         self._new_results: list[Tried] = []  # those that this attempt has stored

@@ -155,7 +155,8 @@ class SentCopy:
         return passages
 
     def _copy(self, messages: list[ModelMessage], passages: list[_Passage], limit: int) -> list[ModelMessage]:
-        copy, free_places = list(messages), _places_for_pictures(passages, limit)
+        copy = list(messages)
+        free_places = _places_for_pictures(passages, limit)
         for passage in reversed(passages):  # the model has seen the older pictures, and has just asked for the latest
             room = self._room(passage)
             if room == passage.size and not passage.facts.pictures:

@@ -93,10 +93,10 @@ def time_of(row: bytes) -> float:
 
 async def names_in(store: Store, journal: Journal, blobs: Blobs, released: dict[str, float] | None = None) -> set[str]:
     """All possible names of blobs in a store. Raises `StoreUnavailable` if something cannot be read."""
-    found = await names_outside_runs(store)  # first, because a command that is answered meanwhile is in a journal
+    blob_names = await names_outside_runs(store)  # first, because a command that is answered meanwhile is in a journal
     for run in await listed_runs(store):
-        found |= await names_in_run(store, journal, blobs, run, released)
-    return found
+        blob_names |= await names_in_run(store, journal, blobs, run, released)
+    return blob_names
 
 
 async def names_in_run(

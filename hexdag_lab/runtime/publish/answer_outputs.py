@@ -26,7 +26,8 @@ def output_of_node(state: RunState, node: str, read: ReadResultOf) -> AnswerOutp
 
 def proposed_output(state: RunState, proposal: Proposal, read: ReadResultOf) -> AnswerOutput:
     """Return the output that has come with the result of a proposed answer."""
-    answer, trial = proposed_answer(state, proposal), state.trials.get(proposal.id)
+    answer = proposed_answer(state, proposal)
+    trial = state.trials.get(proposal.id)
     if answer is None or trial is None or answer.node not in trial.nodes:
         return AnswerOutput()
     return _output_in(trial.nodes[answer.node], answer.node, read, is_hidden=answer.is_hidden)

@@ -32,7 +32,8 @@ def _answers_for_voters(state: RunState, node: str) -> tuple[AnswerAbove, ...]:
 
 
 def _without_keys(answer: AnswerAbove) -> AnswerAbove:
-    question, words = masked_words(answer.question), masked_words(answer.words)
+    question = masked_words(answer.question)
+    words = masked_words(answer.words)
     return answer._replace(question=question, source=masked_code(answer.source), words=words)
 
 

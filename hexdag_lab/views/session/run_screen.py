@@ -176,7 +176,8 @@ class RunScreen:
 
     def wave_parts(self) -> ShownParts:
         """The header and the team. It also sends the labels of the graph."""
-        parts, state = self.parts(whole=False), self.run.feed.marked_state
+        parts = self.parts(whole=False)
+        state = self.run.feed.marked_state
         self._label(run_panel.labels(state, self._found), list(outdated(state)), box_labels(state))
         return {**parts, "members": members(state, self._viewer)}
 

@@ -95,7 +95,8 @@ class Updates:
         """Follow another run from now on. Call it on this thread.
 
         No event tells that a file has changed, so `compare_files` is called first, and then every few seconds."""
-        self._compare_files, self._files_due = compare_files, _NEVER if compare_files is None else 0.0
+        self._compare_files = compare_files
+        self._files_due = _NEVER if compare_files is None else 0.0
         self._look_at_files()
         self._end_listening()
         self._feed, self._open, self._due = feed, (), 0.0

@@ -55,13 +55,13 @@ def signature(found: os.stat_result | None) -> str:
 def signature_of(path: str, kind: StampKind) -> str:
     """The `signature` of a file now; of a database, with that of its log."""
     logs = _logs_of(path) if kind in ("file", "database") else []
-    return signature(status(path)) + "".join(signature(found) for _, found in logs)
+    return signature(status(path)) + "".join(signature(stat) for _, stat in logs)
 
 
 def _logs_of(path: str) -> FolderMembers:
     """Any file may be a database. An empty log does not count, since each connection makes one."""
     target = os.path.realpath(path) if os.path.islink(path) else path  # SQLite keeps its log beside a link's target
-    return [(target + ending, found) for ending in LOGS if (found := status(target + ending)) and found.st_size]
+    return [(target + ending, stat) for ending in LOGS if (stat := status(target + ending)) and stat.st_size]
 
 
 def is_below(path: str, folder: str) -> bool:
@@ -105,15 +105,15 @@ class Disk:
     def members(self, path: str, kind: str) -> FolderMembers:
         """The files that a stamp of an absolute path covers now."""
         if kind in ("file", "database"):
-            found = status(path)
-            return [(path, found), *_logs_of(path)] if found and S_ISREG(found.st_mode) else []
+            stat = status(path)
+            return [(path, stat), *_logs_of(path)] if stat and S_ISREG(stat.st_mode) else []
         if kind == "listing":
             return [(entry.path, None) for entry in self._entries(path)]
         if kind == "matches":
             return [(match, None) for match in self.matches(path)]
         below = dict.fromkeys(islice(self.files_of(path, kind), MOST_IN_TREE))
         logs = [log for file in below if file.endswith(SUFFIXES) for log in _logs_of(file)]
-        return [(file, found) for file in below if (found := status(file)) and S_ISREG(found.st_mode)] + logs
+        return [(file, stat) for file in below if (stat := status(file)) and S_ISREG(stat.st_mode)] + logs
 
     def files_of(self, path: str, kind: str) -> Iterator[str]:
         """The files of a "tree" or of "trees"."""
@@ -261,13 +261,14 @@ def _known_hash(path: str, _signature: str) -> str:
 
 def _hash(path: str) -> str:
     """The SHA-256 of a file's blocks. Blocks of zeros are left out, so that holes need not be read."""
-    whole, found = sha256(), os.stat(path)
-    blocks = _blocks_by_other_process(path) if may_be_locked(path, found) else _blocks(path, found.st_size)
+    whole = sha256()
+    stat = os.stat(path)
+    blocks = _blocks_by_other_process(path) if may_be_locked(path, stat) else _blocks(path, stat.st_size)
     for at, block in blocks:
         if block != bytes(len(block)):
             whole.update(at.to_bytes(8))
             whole.update(block)
-    return f"{found.st_size}:{whole.hexdigest()}"
+    return f"{stat.st_size}:{whole.hexdigest()}"
 
 
 def _blocks(path: str, size: int) -> Iterator[tuple[int, bytes]]:

@@ -62,9 +62,9 @@ class CallWatch(Accesses):
     def expect(self, fn: Any, arguments: Mapping[str, Any]) -> None:
         """Note the files that a call mentions, before it is made. The user's values may raise anything."""
         self._began = time.time_ns()  # the attempt may have paused since it has loaded its code
-        self._mentions = found = self._mentions_of(fn, arguments)
-        if found.texts or found.paths or self._declared_files:
-            self._look_up([*found.texts, *found.paths, *self._declared_files])
+        self._mentions = mentions = self._mentions_of(fn, arguments)
+        if mentions.texts or mentions.paths or self._declared_files:
+            self._look_up([*mentions.texts, *mentions.paths, *self._declared_files])
             self._look_up(islice(self._joined(), MOST_JOINED))
 
     def _mentions_of(self, fn: Any, arguments: Mapping[str, Any]) -> Mentions:

@@ -28,14 +28,17 @@ class AnswerWatch(Watch):
 
     def __init__(self, task: Task, directory: str) -> None:
         super().__init__(task, lambda _: None, own_process=True)
-        self._source, self._directory, self._prepared_at = task.params["source"], directory, time.time_ns()
+        self._source = task.params["source"]
+        self._directory = directory
+        self._prepared_at = time.time_ns()
         self._stand_in: StandInFolder | None = None
         self._tops = [directory]  # below which the kernel is asked
         self._opened: OpenedFiles | None = None
 
     def begin(self, stand_in: StandInFolder | None = None, readable: ReadablePaths | None = None) -> None:
         """Call this in the code's working directory, with the sandbox's files if it has one."""
-        self._folder, self._stand_in = os.getcwd(), stand_in
+        self._folder = os.getcwd()
+        self._stand_in = stand_in
         if readable is not None:
             self._tops = [path for path in (*readable.spelled, *readable.link_targets()) if not is_companion(path)]
         if not names_all_its_files(self._source):
@@ -58,7 +61,7 @@ class AnswerWatch(Watch):
             self._declared_files = self._tops  # the kernel cannot tell, so the code may have read any allowed file
         reads = self._reads_of_originals(disk)
         if opened is not None:
-            reads = self._corrected(reads, {path for path in opened if self._is_input(path, disk)})
+            reads = self._correct_reads(reads, {path for path in opened if self._is_input(path, disk)})
         stamps = stamps_of(reads, self._directory, disk)
         # Only now, because a stamp may have the content of a moment after the code has read the file.
         if late_changes := [read for read in reads if self._is_recent(read, disk)]:
@@ -74,7 +77,7 @@ class AnswerWatch(Watch):
                 reads[read] = reads.get(read) or (has_changed and not is_copy)
         return reads
 
-    def _corrected(self, reads: dict[FileRead, bool], opened: set[str]) -> dict[FileRead, bool]:
+    def _correct_reads(self, reads: dict[FileRead, bool], opened: set[str]) -> dict[FileRead, bool]:
         """Return the reads with the files that were opened, in place of those that were only guessed."""
         opened = set(map(self._original, opened))
         certain = opened.union(map(self._original, [*self._named, *(path for path, _ in self.read)]))
@@ -89,7 +92,8 @@ class AnswerWatch(Watch):
 
     def _with_neighbours(self, path: str) -> Iterator[FileRead]:
         """A file that the code does not mention may be the match of a pattern, so a new one of its kind counts too."""
-        folder, ending = os.path.dirname(path), os.path.splitext(path)[1]
+        folder = os.path.dirname(path)
+        ending = os.path.splitext(path)[1]
         yield path, "file"
         yield os.path.join(glob.escape(folder), f"*{glob.escape(ending)}"), "matches"
         yield from ((above, "listing") for above in lineage(folder)[1:] if not is_below(self._directory, above))
@@ -114,5 +118,5 @@ class AnswerWatch(Watch):
         path, kind = read
         top = fixed_part(path) if kind in PATTERNS else path
         own = status(top) or status(os.path.dirname(top))  # its folder tells when a file was deleted
-        statuses = [own, *(found for _, found in disk.members(path, kind))]
-        return any(found and self._prepared_at <= found.st_ctime_ns <= time.time_ns() for found in statuses)
+        statuses = [own, *(stat for _, stat in disk.members(path, kind))]
+        return any(stat and self._prepared_at <= stat.st_ctime_ns <= time.time_ns() for stat in statuses)

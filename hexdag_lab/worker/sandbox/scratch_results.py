@@ -213,7 +213,9 @@ def _with_gaps(array: Any) -> Any:
 
 def _arrow_column(column: Any) -> Any:
     """Return a column of Arrow as an array of pandas. With a gap, `to_pandas` alone turns whole numbers into floats."""
-    pd, pa, kind = sys.modules["pandas"], sys.modules["pyarrow"], column.type
+    pd = sys.modules["pandas"]
+    pa = sys.modules["pyarrow"]
+    kind = column.type
     if pa.types.is_integer(kind) or pa.types.is_boolean(kind):
         nullable_type = pd.array(np.empty(0, kind.to_pandas_dtype())).dtype
         return column.to_pandas(types_mapper={kind: nullable_type}.get).array

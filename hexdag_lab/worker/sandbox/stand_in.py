@@ -23,7 +23,7 @@ from .access import ReadablePaths, entries_below
 MOST_LINKS = 20_000  #: entries of one folder; a larger one stays a link, and cannot be written to
 SMALL_TREE = 500  #: entries of an allowed folder that is made writable in advance
 MOST_COPIES, MOST_COPIED = 32, 32 * MB  #: allowed files that are made writable in advance, and their bytes
-MOST_COPYING = 3  #: times that a file is copied, if it changes meanwhile
+MAX_COPY_TRIES = 3  #: times that a file is copied, if it changes meanwhile
 MOST_NAMED = 200  #: folders that are made in advance
 #: Folders to which compiled libraries write by default.
 _DEFAULT_FOLDERS = b"catboost_info"
@@ -168,7 +168,7 @@ class StandInFolder:
         if not (self._is_link(path) and os.path.isfile(path)):
             return
         self.free(path + INDEX)  # SQLite makes a new one of the log
-        for _ in range(MOST_COPYING):
+        for _ in range(MAX_COPY_TRIES):
             before = signature_of(path, "file")
             self._copy_file(path, self.twin(path))
             for ending in (*LOGS, JOURNAL):

@@ -75,7 +75,8 @@ def prunable_inputs(state: RunState, limit: int | None = None) -> Prunable:
 
 def prunable_among(state: RunState, inputs: Iterable[ValueRef], limit: int | None) -> Prunable:
     """Return the large ones among some inputs, up to `limit` blobs."""
-    sizes, blobs = dict[str, int](), set[str]()
+    sizes = dict[str, int]()
+    blobs = set[str]()
     for kept in dict.fromkeys(inputs):
         if kept.blobs and (kept.sha256 in sizes or limit is None or len(blobs) < limit):
             sizes[kept.sha256] = kept.size

@@ -109,7 +109,7 @@ def as_function(
     result_type, owners = _owners_definitions(spec)
     would_be_filled = any(param in graph_names for param in parameters if param not in filled)
     if (result_type or would_be_filled or not _can_stand_alone(code, name, is_taken)) and (
-        enclosed := _enclosed(code, name, filled, result_type)
+        enclosed := _enclose(code, name, filled, result_type)
     ):
         code, parameters = enclosed, filled
 
@@ -164,7 +164,8 @@ def _is_scalar(value: ast.expr | None) -> bool:
 
 
 def _with_plain_result(code: str, name: str) -> str:
-    function, lines = _function_in(code, name), lines_of(code)
+    function = _function_in(code, name)
+    lines = lines_of(code)
     if function is None:
         return code
     lines.insert(first_line(function) - 1, "@plain_result\n")
@@ -217,7 +218,7 @@ def _can_stand_alone(code: str, name: str, is_taken: IsTaken) -> bool:
     return not any(hasattr(builtins, helper) or is_taken(helper, text) for helper, text in helpers.items())
 
 
-def _enclosed(code: str, name: str, parameters: list[str], result_type: str) -> str:
+def _enclose(code: str, name: str, parameters: list[str], result_type: str) -> str:
     """Return one function that holds all of the code, and calls it; empty if it would then do something else."""
     nodes = list(ast.walk(parsed(code)))
     if any(isinstance(node, ast.Global) for node in nodes) or bindings(code).keys() & set(parameters):
