@@ -38,7 +38,7 @@ def score_of(cells: dict[int, str], folder: Path) -> float:
 @pytest.mark.dask
 def test_without_a_terminal_the_demo_tells_the_whole_story_and_leaves_git_clean(shell: Shell) -> None:
     subprocess.run(["git", "init", "-q"], cwd=shell.home, check=True)
-    text = shell("demo", "--seed", "4")
+    text = shell("demo", "notebook", "--seed", "4")
     assert re.findall(r"^(\d\.) ", text, re.M) == ["1.", "2.", "3.", "4.", "5.", "6.", "7."]
     for said in (
         "MinMaxScaler is fitted again on the test rows",
@@ -157,13 +157,14 @@ def test_after_a_request_for_changes_the_demo_asks_about_the_next_proposal(shell
 @pytest.mark.parametrize(
     ("arguments", "error"),
     [
-        (("--seed", "-1"), "--seed must be 0 or more"),
-        (("--seed", str(2**32)), "below 4294967296"),
+        (("notebook", "--seed", "-1"), "--seed must be 0 or more"),
+        (("notebook", "--seed", str(2**32)), "below 4294967296"),
         (("research", "--seed", "1"), "leave out --seed"),
+        (("--model", "openai:gpt-4o"), "run `hexdag-lab demo research`"),
         (("desk", "--seed", "1"), "leave out --seed"),
         (("desk", "--model", "openai:gpt-4o"), "the desk demo is scripted"),
-        (("--model", "llama"), "--model needs a provider"),
-        (("--llm", "127.0.0.1:1"), "url must point to an OpenAI-compatible server"),
+        (("research", "--model", "llama"), "--model needs a provider"),
+        (("research", "--llm", "127.0.0.1:1"), "url must point to an OpenAI-compatible server"),
     ],
 )
 def test_a_bad_option_is_named_before_anything_starts(shell: Shell, arguments: tuple[str, ...], error: str) -> None:

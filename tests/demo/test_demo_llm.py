@@ -80,7 +80,7 @@ def test_the_reviewers_reject_a_perfect_score_that_is_a_leak(shell: Shell) -> No
 @confines
 def test_a_model_that_refuses_the_key_is_named_and_nothing_changes(shell: Shell) -> None:
     with ScriptedEndpoint(lambda prompt: Misbehaviour(status=401)) as endpoint:
-        text = words(shell(*INLINE, "--llm", endpoint.url, "--llm-model", "scripted"))
+        text = words(shell(*INLINE, "--llm", endpoint.url, "--model", "scripted"))
     assert "modeller has failed: " in text
     assert "nothing is proposed" in text
 

@@ -10,9 +10,7 @@ import psutil
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.cli.commands.demo import _implied_name
 from hexdag_lab.cli.demo_desk import DeskDemo
-from hexdag_lab.cli.main import parser
 from hexdag_lab.demo import desk, desk_script
 from hexdag_lab.demo.shop import Shop
 from hexdag_lab.testing.endpoint import ScriptedEndpoint
@@ -204,18 +202,3 @@ def test_the_desks_nodes_still_take_tickets_that_are_only_texts(outside):
         run.wait()
         assert run.result("triage") == {"T1": False, "T3": True}
         assert run.result("solve") == {"T1": "We have refunded $40."}
-
-
-@pytest.mark.parametrize(
-    ("arguments", "name"),
-    [
-        ("", "incident"),
-        ("--yes --llm-key KEY", "incident"),
-        ("--model openai:gpt-4o", "research"),
-        ("--llm http://127.0.0.1:1/v1 --llm-m small", "research"),
-        ("--see 0", "notebook"),
-        ("--seed 1 --mod openai:gpt-4o", "notebook"),
-    ],
-)
-def test_a_flag_of_an_earlier_demo_chooses_that_demo(arguments, name):
-    assert _implied_name(parser().parse_args(["demo", *arguments.split()])) == name

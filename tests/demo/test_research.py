@@ -15,8 +15,7 @@ from tests.demo.record_answers import ask_everything
 from tests.demo.terminals import read_on, reader, words
 
 __all__ = ["shell"]  # the fixture
-UNNAMED = ("demo", "--pool", "inline", "--no-serve")  # with a model, that is the research demo too
-INLINE = (*UNNAMED, "research")
+INLINE = ("demo", "research", "--pool", "inline", "--no-serve")
 QUESTION = "Add this node? [y/n]"
 pytestmark = pytest.mark.timeout(300)
 
@@ -97,7 +96,7 @@ def test_a_model_can_be_named_by_its_provider(monkeypatch):
 @pytest.mark.slow
 def test_a_live_model_answers_proposes_and_votes(shell):
     with live_model() as server:
-        text = words(shell(*UNNAMED, "--llm", server.url, "--model", "small"))
+        text = words(shell(*INLINE, "--llm", server.url, "--model", "small"))
     for said in ("because the model wants it", "critic 0.8 approve the model has voted", "Verdict: better"):
         assert said in text
     assert "recorded answers" not in text
@@ -107,7 +106,7 @@ def test_a_live_model_answers_proposes_and_votes(shell):
 @pytest.mark.slow
 def test_a_server_that_refuses_is_named_before_the_rows_are_sent(shell):
     with ScriptedEndpoint(Misbehaviour(status=401)) as server:
-        text = shell(*UNNAMED, "--llm", server.url, code=2)
+        text = shell(*INLINE, "--llm", server.url, code=2)
     assert "HTTP 401" in text
     assert len(server.asked) == 1
 

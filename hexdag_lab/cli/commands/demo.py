@@ -20,12 +20,13 @@ def add(commands: Commands) -> None:
     demo.add_argument(
         "name",
         nargs="?",
+        default="incident",
         choices=("incident", "desk", "research", "notebook"),
-        help="incident (the default): a team on one graph; desk: a queue of agents with tools; research (the default "
-        "with a model): a graph and the verdict on its prompt; notebook: a notebook is checked and improved",
+        help="incident (the default): a team on one graph; desk: a queue of agents with tools; research: a graph "
+        "and the verdict on its prompt; notebook: a notebook is checked and improved",
     )
     demo.add_argument("--yes", action="store_true", help="approve without asking, unless a model wrote the code")
-    demo.add_argument("--seed", type=int, help="run the notebook demo, with this seed for its split and its agents")
+    demo.add_argument("--seed", type=int, help="the seed for the notebook demo's split and its agents")
     demo.add_argument("--pool", **POOL)
     demo.add_argument("--run-id", default=None, help="the id of the run; default: the next free run-N")
     demo.add_argument(
@@ -42,37 +43,23 @@ def add(commands: Commands) -> None:
         help=f"run research or notebook live with this model, such as {EXAMPLE}",
     )
     demo.add_argument("--llm", default=None, metavar="URL", help="the OpenAI-compatible server that has the model")
-    demo.add_argument("--llm-model", default="default", metavar="NAME", help="with --llm, the same as --model")
     demo.add_argument("--llm-key", default=None, metavar="VARIABLE", help="the environment variable with its key")
 
 
 def _demo(options: argparse.Namespace) -> int:
     os.environ.setdefault("PYDANTIC_AI_NO_BANNER", "1")  # its banner would fill the screen, and look for updates
-    name = options.name or _implied_name(options)
+    name = options.name
     if options.seed is not None and name != "notebook":
-        raise ValueError(f"the {name} demo has nothing random; leave out --seed")
+        raise ValueError(f"the {name} demo has nothing random; leave out --seed, or run `hexdag-lab demo notebook`")
     if name in SCRIPTED:
         if _names_model(options):
             raise ValueError(f"the {name} demo is scripted; for a live model, run `hexdag-lab demo research`")
         import_module(SCRIPTED[name]).run_demo(options)
-        return 0
-
-    import sklearn  # noqa: F401  # a small installation lacks it, which is said before anything starts
-
-    if name == "notebook":
+    elif name == "notebook":
         _notebook_demo(options)
     else:
         _research_demo(options)
     return 0
-
-
-def _implied_name(options: argparse.Namespace) -> str:
-    """The demo that the flags imply. A flag of an earlier release still runs the demo that it ran then."""
-    if options.seed is not None:
-        return "notebook"
-    if _names_model(options):
-        return "research"
-    return "incident"
 
 
 def _names_model(options: argparse.Namespace) -> bool:
@@ -86,7 +73,6 @@ def _research_demo(options: argparse.Namespace) -> None:
 
 
 def _notebook_demo(options: argparse.Namespace) -> None:
-
     options.seed = options.seed or 0
     if not 0 <= options.seed < SEEDS:
         raise ValueError(f"--seed must be 0 or more and below {SEEDS}, not {options.seed}")
@@ -95,7 +81,7 @@ def _notebook_demo(options: argparse.Namespace) -> None:
 
 def _model(options: argparse.Namespace) -> Endpoint | None:
     if options.llm is not None:
-        return Endpoint(options.model or options.llm_model, options.llm, options.llm_key)
+        return Endpoint(options.model or "default", options.llm, options.llm_key)
     if options.model is not None and ":" not in options.model:
         raise ValueError(f"--model needs a provider, as in {EXAMPLE}, or a server: --llm URL")
     return None if options.model is None else Endpoint(options.model)

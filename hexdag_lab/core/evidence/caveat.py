@@ -1,4 +1,4 @@
-"""`Caveat`: what release 0.4 stored in place of a `Finding`, and what its `caveats` attributes still give."""
+"""`Caveat`: what release 0.4 stored in place of a `Finding`."""
 
 from __future__ import annotations
 
@@ -17,7 +17,6 @@ _CHECK_OF_TOPIC: dict[CaveatTopic, str] = {
     "short_holdout": "test_period",
     "random_split": "repeatable",
 }
-_TOPIC_OF_CHECK = {check: topic for topic, check in _CHECK_OF_TOPIC.items()}
 _FINDING_OF_KIND: dict[CaveatKind, tuple[str, FindingState, FindingEffect]] = {
     "note": ("earlier_release", "passed", "note"),
     "pause": ("pause", "passed", "note"),
@@ -58,16 +57,3 @@ def caveats_of(kind: CaveatKind, texts: Iterable[str]) -> tuple[Caveat, ...]:
 def as_findings(caveats: Iterable[Caveat]) -> tuple[Finding, ...]:
     """Return stored caveats as findings."""
     return tuple(caveat.as_finding() for caveat in caveats)
-
-
-def as_caveats(findings: Iterable[Finding]) -> tuple[Caveat, ...]:
-    """Return the findings that say something as caveats."""
-    caveats = []
-    for finding in findings:
-        if finding.effect == "none":
-            continue
-        kind: CaveatKind = "pause" if finding.check == "pause" else finding.effect
-        place = finding.spell_place("python")
-        text = f"{finding.text} ({place})" if place else finding.text
-        caveats.append(Caveat(kind, text, finding.fix, _TOPIC_OF_CHECK.get(finding.check)))
-    return tuple(caveats)

@@ -7,7 +7,7 @@ from typing import Any
 
 from hexdag_lab.core.base.codec import record
 
-from .caveat import Caveat, as_caveats, as_findings, caveats_of
+from .caveat import as_findings, caveats_of
 from .checks import CHECKS
 from .digits import rounded_pair
 from .figures import EvidenceFigures
@@ -101,13 +101,6 @@ class Evidence(EvidenceFigures):
         return self.found or as_findings(self.old_caveats or caveats_of("doubt", self.cuts))
 
     @property
-    def caveats(self) -> tuple[Caveat, ...]:
-        """The `cuts` as records.
-
-        :meta private:"""
-        return self.old_caveats or as_caveats(finding for finding in self.found if str(finding) in self.cuts)
-
-    @property
     def good(self) -> bool:
         """Whether the objective did not get worse, and the holdout does not show that it did."""
         worse = self.after > self.before if self.best == "min" else self.after < self.before
@@ -117,13 +110,6 @@ class Evidence(EvidenceFigures):
     def authors(self) -> tuple[str, ...]:
         """The authors of the steps."""
         return tuple(dict.fromkeys(name for step in self.steps for name in (*step.co_authors, step.by)))
-
-    @property
-    def possible_leak(self) -> str:
-        """The warning that the error has halved with new columns; else empty.
-
-        :meta private:"""
-        return next((str(finding) for finding in self.findings if finding.check == "new_columns"), "")
 
     def lines(self, *, steps: bool = True, reader: Reader = "python", with_texts: bool = False) -> tuple[str, ...]:
         """Return the evidence as lines of text.
@@ -156,7 +142,6 @@ class Evidence(EvidenceFigures):
         """Return the evidence as plain data, for JSON."""
         data = {name: value for name, value in asdict(self).items() if name not in _NOT_IN_JSON}
         data["metrics"] = dict(self.metrics)
-        data["caveats"] = tuple(map(asdict, self.caveats))
         data["findings"] = [finding.to_dict() for finding in self.findings]
         if self.whole_file is not None:
             data["whole_file"] = self.whole_file

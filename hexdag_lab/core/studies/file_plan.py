@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Collection
 from dataclasses import asdict, replace
 from math import ceil
-from typing import TYPE_CHECKING, Any, Literal
+from typing import Any, Literal
 
 from hexdag_lab.core.base.codec import record
 from hexdag_lab.core.base.flat_records import parts_by_old_name, store_flat
 from hexdag_lab.core.base.wording import counted, dollars, listed, span
 from hexdag_lab.core.dag.cells import place
-from hexdag_lab.core.evidence.caveat import Caveat, as_caveats, as_findings
+from hexdag_lab.core.evidence.caveat import as_findings
 from hexdag_lab.core.evidence.digits import rounded_as_printed
 from hexdag_lab.core.evidence.finding import Finding, Option, Reader, not_run, sentences, spell_options
 from hexdag_lab.core.runs.metrics import Direction, better
@@ -29,7 +29,7 @@ from .plan_parts import (
     PromptFacts,
     RequestKeys,
 )
-from .plan_parts import CodePlace as CodePlace  # stores and programs name these two here
+from .plan_parts import CodePlace as CodePlace  # pickles in stores name these two here
 from .plan_parts import ModelInput as ModelInput
 from .plan_text import finding_rows, format_rows
 
@@ -200,15 +200,6 @@ class FilePlan:
     uses: HoldoutUses | None = None
     prompt: PromptFacts | None = None
 
-    if not TYPE_CHECKING:  # so that new code cannot use the old names
-
-        def __getattr__(self, name: str) -> Any:
-            """Up to release 0.4, the fields of the parts were the plan's own."""
-            if name not in _OLD_NAMES:
-                raise AttributeError(f"a FilePlan has no attribute {name!r}")
-            part, field = _OLD_NAMES[name]
-            return getattr(getattr(self, part), field)
-
     @property
     def findings(self) -> tuple[Finding, ...]:
         """What the checks of the file have found."""
@@ -216,13 +207,6 @@ class FilePlan:
             return self._stated
         # Earlier releases did not record which checks had run, but this one needs a table.
         return (*self._stated, not_run("label_leak", NO_TABLE))
-
-    @property
-    def caveats(self) -> tuple[Caveat, ...]:
-        """The findings in the form of release 0.4.
-
-        :meta private:"""
-        return self.old_warnings.caveats or as_caveats(self.found)
 
     def with_hidden(self, names: Collection[str]) -> FilePlan:
         """Return the plan in which agents find these columns hidden.
@@ -320,9 +304,10 @@ class FilePlan:
         """Return the plan as plain data, for JSON, without the file's code."""
         data = {name: value for name, value in asdict(self).items() if name not in _NOT_IN_JSON}
         for name in _PARTS_IN_JSON:
-            value = getattr(self, name)
+            part, field = _FLAT_KEYS[name]
+            value = getattr(getattr(self, part), field)
             data[name] = asdict(value) if isinstance(value, CodePlace | ModelInput) else value
-        data |= {"notes": self.notes, "doubts": self.doubts, "caveats": tuple(map(asdict, self.caveats))}
+        data |= {"notes": self.notes, "doubts": self.doubts}
         data["findings"] = [finding.to_dict() for finding in self.findings]
         if self.edit is not None:
             data["edit"] = asdict(self.edit)
@@ -411,4 +396,4 @@ def _describe_first_run(plan: FilePlan) -> str:
 
 
 store_flat(FilePlan, _STORED_ORDER.split())
-_OLD_NAMES = parts_by_old_name(FilePlan)
+_FLAT_KEYS = parts_by_old_name(FilePlan)

@@ -44,7 +44,7 @@ def auditor(evidence: Evidence, change: CodeChange) -> Ballot:
         reasons = [_without_fix(unchecked[0])]
     else:
         choice = Choice.APPROVE
-        reasons = ["Only you can rule out a leak" if evidence.possible_leak else "No check found a leak"]
+        reasons = ["Only you can rule out a leak" if _has_suspect_columns(evidence) else "No check found a leak"]
     has_duplicates = any(finding.check == "overlap" and finding.is_problem for finding in evidence.findings)
     if has_duplicates and evidence.holds_without_duplicates and not flaws:
         reasons.append("The gain holds without your duplicate rows")
@@ -68,7 +68,7 @@ def _flaw_of_measurement(evidence: Evidence) -> str:
         return "The unchanged code did not give its results again"
     if not evidence.isolated:
         return "The new code could reach the score or its labels"
-    if evidence.possible_leak and evidence.error_left < MIN_ERROR_LEFT:
+    if _has_suspect_columns(evidence) and evidence.error_left < MIN_ERROR_LEFT:
         return "The new columns make the score nearly perfect, which is the usual sign of a leak"
     for finding in evidence.recorded_findings:
         is_settled = finding.check == "overlap" and evidence.holds_without_duplicates
@@ -110,3 +110,8 @@ RULES: dict[str, Callable[[Evidence, CodeChange], Ballot]] = {
     "engineer": engineer,
 }
 BUILT_IN = (Reviewer("statistician", 0.9), Reviewer("auditor", 0.7), Reviewer("engineer", 0.4))
+
+
+def _has_suspect_columns(evidence: Evidence) -> bool:
+    """Whether the error has halved with new columns, which may be a leak."""
+    return any(finding.check == "new_columns" for finding in evidence.findings)

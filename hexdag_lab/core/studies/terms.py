@@ -268,11 +268,6 @@ class StudyTerms:
         )
         return (*caveat_records.as_findings(old), *self.found)
 
-    @property
-    def caveats(self) -> tuple[caveat_records.Caveat, ...]:
-        """The `own_findings` in the form of release 0.4."""
-        return self.old_caveats or caveat_records.as_caveats(self.found)
-
     def _old_caveat(self, warning: str) -> caveat_records.Caveat:
         if warning == PAUSES:
             return caveat_records.Caveat("pause", warning)

@@ -105,8 +105,8 @@ def test_new_columns_that_halve_the_error_are_a_possible_leak(best, before, mode
     first = evidence.findings[0]
     assert (first.check, first.state, first.columns) == ("new_columns", "warned", ("arrived",))
     assert auditor(evidence, CodeChange()).reason.startswith("Only you can rule out a leak")
-    assert not replace(evidence, after=modest).possible_leak
-    assert not replace(evidence, new_columns=()).possible_leak
+    for harmless in (replace(evidence, after=modest), replace(evidence, new_columns=())):
+        assert "new_columns" not in [finding.check for finding in harmless.findings]
 
 
 def test_the_auditor_rejects_a_nearly_perfect_score_only_if_it_needs_new_columns():

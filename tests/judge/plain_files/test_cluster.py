@@ -195,7 +195,7 @@ def test_nothing_of_a_study_runs_on_a_worker_that_is_too_small(project):
             study = hx.improve("train.py", lab=lab, agents=[], folds=2)
             experiment = study.submit(files=DEEPER).wait(120)
             assert (experiment.error, experiment.workers) == (None, ["1"])
-            assert any("worker 0 has" in caveat.text for caveat in study.plan.caveats)
+            assert any("worker 0 has" in finding.text for finding in study.plan.findings)
             assert study.propose(timeout=120).evidence.verdict == "better"
             assert theirs.workers[0].state.executed_count == 0
 

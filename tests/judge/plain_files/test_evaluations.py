@@ -32,7 +32,7 @@ def prepare_own(tmp_path, text, **options):
     path = write_script(tmp_path, text)
     prepared = prepare(path, **options)
     assert prepared.plan.value == pytest.approx(user_score(path))
-    assert [caveat for caveat in prepared.plan.caveats if caveat.kind == "leak"] == []
+    assert [finding for finding in prepared.plan.findings if finding.effect == "leak"] == []
     folds, holdout = deals(prepared)
     for fold in folds:
         assert not set(holdout.scored) & {*fold.train, *fold.scored}

@@ -103,7 +103,7 @@ def test_a_failed_finding_waits_for_its_fix_and_the_search_starts_on_the_fixed_f
         press("search_again")
         session.stop()
         study.stop()
-        assert "scaler.transform(X_test)" in study.plan.above + "".join(study.cells.values())
+        assert "scaler.transform(X_test)" in study.plan.context.above + "".join(study.cells.values())
         assert not [one for one in study.findings if one.state == "failed"]
         assert study_cell(search)["fix"]["is_applied"]
 

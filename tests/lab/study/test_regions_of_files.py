@@ -233,11 +233,11 @@ def test_the_sentences_of_a_stored_plan_are_read_and_written_as_they_were():
     assert (plan.notes, plan.to_dict()["doubts"], encode(plan)) == (("a note",), ("A doubt.",), stored)
 
 
-def test_a_plan_in_parts_is_stored_flat_and_answers_to_its_released_names():
+def test_a_plan_in_parts_is_stored_flat():
     plan = replace(PLAN, seconds=2.0, context=CodeContext(above="x = 1"), model=ModelFacts(class_name="Ridge"))
     assert list(encode(plan))[-4:] == ["above", "seconds", "files", "model_class"]
     assert decode(encode(plan)) == plan
-    assert (plan.above, plan.model_class, plan.to_dict()["model_class"], plan.sources) == (
+    assert (plan.context.above, plan.model.class_name, plan.to_dict()["model_class"], plan.first_run.sources) == (
         "x = 1",
         "Ridge",
         "Ridge",

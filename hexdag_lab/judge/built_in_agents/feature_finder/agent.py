@@ -37,8 +37,7 @@ MIN_FREE_LINES = 3  #: for a further search to be worth its time
 MAX_SEARCH_SHARE = 0.2  #: of the time that is left, for a further search
 MAX_TRIALS = 3  #: experiments with the result of one search
 MAX_ROLES_LENGTH = 40_000  #: characters, so that the cell of a search is accepted
-# The import has its released name, because this text enters a digest.
-_SEARCH = """from hexdag_lab.built_in_agents.feature_finder.search import find_features
+_SEARCH = """from hexdag_lab.judge.built_in_agents.feature_finder.search import find_features
 print(find_features(_pipeline, {roles!r}, {limit}).to_json())"""
 
 

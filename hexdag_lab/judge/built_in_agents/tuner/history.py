@@ -22,9 +22,8 @@ from .space import Attempted, SearchSpace
 # scikit-learn raises plain ValueErrors and TypeErrors for these, so only their words tell them apart.
 MISSING_VALUES = re.compile(r"Input X contains NaN")
 SPARSE_INPUT = re.compile(r"dense data is required|Cannot center sparse", re.IGNORECASE)
-# The import has its released name, because this text enters a digest.
 _FIND_ROUNDS = """import json
-from hexdag_lab.built_in_agents.tuner.rounds import find_rounds
+from hexdag_lab.judge.built_in_agents.tuner.rounds import find_rounds
 rounds = find_rounds(_pipeline, {model!r}, dict({arguments!r}), {seconds:.2f}, {texts!r})
 print(json.dumps([{model!r}, {arguments!r}, rounds]))"""
 MAX_LOOK_LENGTH = 40_000  #: characters of the user's code, so that the cell of a look is accepted

@@ -39,7 +39,7 @@ from .folds.prepared_file import PreparedFile
 MIN_ROWS = 60  #: half of them judge, and fewer than thirty can prove next to nothing
 MIN_GROUPS = 4  #: each half needs two for an interval
 MAX_TITLE_LENGTH = 40
-OWN_PACKAGES = ("genai_prices.data", f"{THIS}.plain_files.study.prompt_graph")  #: that each experiment needs
+OWN_PACKAGES = ("genai_prices.data", f"{THIS}.judge.plain_files.study.prompt_graph")  #: that each experiment needs
 
 
 def plan_prompt_study(

@@ -139,6 +139,3 @@ class ReplayRecorder(CallListener):
         if call is None:
             return self._on_missing(request)
         return AnsweredHandle.replaying(self._on_replay(call))
-
-
-AnsweredTicket = AnsweredHandle  # its name until 0.8

@@ -3,7 +3,3 @@
 Begin with `reading.py`, which makes the `FileRequest` of `request.py`. `cells.py` divides a file into cells and
 statements.
 """
-
-from hexdag_lab.core.base.moved_modules import names_of_former_module
-
-__getattr__ = names_of_former_module(__name__)  # in 0.4, this was one module

@@ -195,7 +195,7 @@ class Planner:
             side_statements=dict(self._side_statements()),
             excused=frozenset(ast.dump(run.statements[index].node) for index in self._may_fail()),
             omitted=frozenset({ast.dump(statement.node) for statement in never_run} - needed),
-            packages=(*installed_modules(self._import_names()), f"{THIS}.plain_files.graph"),
+            packages=(*installed_modules(self._import_names()), f"{THIS}.judge.plain_files.study.graph"),
             folders=tuple(
                 sorted({path for facts in run.facts[: self._split.statement] for path in facts.files.folders})
             ),
