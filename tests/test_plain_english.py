@@ -28,7 +28,7 @@ def lines_with_pronouns(text: str) -> list[str]:
 def test_no_name_or_text_calls_the_user_she() -> None:
     found = {}
     for file in PACKAGE.rglob("*"):
-        if file.suffix not in SOURCES or "bundles" in file.parts or file.name == "moved_modules.py":
+        if file.suffix not in SOURCES or "bundles" in file.parts or file.name == "stored_names.py":
             continue
         if lines := lines_with_pronouns(file.read_text("utf-8")):
             found[file.relative_to(PACKAGE).as_posix()] = lines

@@ -18,7 +18,7 @@ from hexdag_lab.cli.main import parser
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.replica.replica import Replica
 from hexdag_lab.testing.endpoint import ScriptedEndpoint
-from hexdag_lab.views.session import actions
+from hexdag_lab.views.session import user_session
 from hexdag_lab.views.session.user_session import Identity, UserSession
 from hexdag_lab.views.session.workbench import PAGES
 from tests.cli.conftest import Shell
@@ -93,7 +93,7 @@ def offered() -> dict[str, list[str]]:
     resources = [str(resource.uri) for resource in asyncio.run(server.list_resources())]
     assert asyncio.run(server.list_resource_templates()) == asyncio.run(server.list_prompts()) == []
     return {
-        "page": [*PAGES, *actions.ACTIONS],
+        "page": [*PAGES, *user_session.ACTIONS],
         "HTTP": [path for path, *_ in api.routes(None, {})],
         "MCP": [*tools, *resources],
         "command": list(commands()),
@@ -103,7 +103,7 @@ def offered() -> dict[str, list[str]]:
 def test_every_action_stands_in_the_table_once() -> None:
     for surface, names in offered().items():
         assert sorted(name for where, name, _ in LISTED if where == surface) == sorted(names), surface
-    assert [arguments["verb"] for arguments in ON_A_PAGE["steer"]] == list(actions.VERBS)
+    assert [arguments["verb"] for arguments in ON_A_PAGE["steer"]] == list(user_session.VERBS)
 
 
 def test_both_tables_have_the_same_actions() -> None:

@@ -37,6 +37,7 @@ from cloudpickle import cloudpickle as inner
 from hexdag_lab.core.dag.code.own_code import is_library_file
 
 from . import sent_modules
+from .stored_pickles import StoredUnpickler, load_stored
 
 Classes = Mapping[tuple[str, str], type]
 """Classes by module and qualified name."""
@@ -81,7 +82,7 @@ def loads(data: bytes, buffers: Iterable[Any] = (), *, writable: bool = True) ->
     if _BY_VALUE not in data and not any(module.encode() in data for module in modules):
         if writable and _FROM_BUFFER.encode() in data:
             return _ArrayUnpickler(io.BytesIO(data), buffers, writable=True).load()
-        return pickle.loads(data, buffers=buffers)
+        return load_stored(data, buffers)
     separate = list(buffers)
     with _reading:
         try:
@@ -154,7 +155,7 @@ def _named(module: str, name: str) -> Any:
     return found
 
 
-class _ArrayUnpickler(pickle.Unpickler):
+class _ArrayUnpickler(StoredUnpickler):
     """Can drop the read-only flag of arrays. If the pickler did that, results would get new hashes."""
 
     def __init__(self, file: io.BytesIO, buffers: Iterable[Any], *, writable: bool) -> None:

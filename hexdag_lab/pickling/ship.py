@@ -73,6 +73,7 @@ from .node_setup import Supervise, advise_setup, declare_globals, run_setup
 from .patched_tools import find_patched
 from .pickler import Classes, Pickler, Unpickler, class_id, register_all
 from .settings.by_name import ByName
+from .stored_pickles import import_stored
 from .strings import copy_pickle
 from .traits import Traits, agents_in_modules, find_traits
 
@@ -412,8 +413,11 @@ class _Unpickler(Unpickler):
     def find_class(self, module: str, name: str) -> Any:
         if module in self._modules.files:
             return self._modules.member(module, name)
-        own = {"subimport": self._modules.module, "_make_function": self._function, "_function_setstate": self._state}
+        own = {"subimport": self._module, "_make_function": self._function, "_function_setstate": self._state}
         return own[name] if module == inner.__name__ and name in own else super().find_class(module, name)
+
+    def _module(self, name: str) -> ModuleType:
+        return self._modules.module(name) if name in self._modules.files else import_stored(name)
 
     def _function(self, code: CodeType, names: dict[str, Any], *rest: Any) -> FunctionType:
         names["__builtins__"] = self._modules.builtins

@@ -5,12 +5,13 @@ from __future__ import annotations
 import dataclasses
 import inspect
 import io
-import pickle
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from copy import deepcopy
 from functools import partial
 from typing import Any
+
+from hexdag_lab.pickling.stored_pickles import StoredUnpickler
 
 _CONTAINERS = (list, tuple, set, frozenset)
 _SCALARS = frozenset({str, int, float, bool, bytes, type(None)})
@@ -94,7 +95,7 @@ def describe_lost_class(data: bytes) -> str:
     )
 
 
-class _NamingUnpickler(pickle.Unpickler):
+class _NamingUnpickler(StoredUnpickler):
     """Notes the name at which it fails, since the error has only its module."""
 
     unresolved: tuple[str, str] | None = None

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import logging
 import os
-import pickle
 import sys
 from collections.abc import Callable, Iterator, Mapping
 from types import ModuleType
@@ -21,6 +20,7 @@ from hexdag_lab.core.base.secrets import MIN_KNOWN_LENGTH, named_secrets
 from hexdag_lab.core.runs.surroundings import NOT_COPIED
 from hexdag_lab.pickling.loop_connections import separate_by_loop
 from hexdag_lab.pickling.settings.values import attributes_of, secrets_in
+from hexdag_lab.pickling.stored_pickles import load_stored
 from hexdag_lab.support.import_hooks import on_import
 from hexdag_lab.support.private_names import has_private_name, warn_of_change
 
@@ -228,7 +228,7 @@ class WorkerModelSettings:
             if data == NOT_COPIED:
                 continue
             try:
-                change = _AppliedSetting(setting, setting.value, pickle.loads(data))
+                change = _AppliedSetting(setting, setting.value, load_stored(data))
                 setattr(setting.owner, setting.attribute, change.new)
             except Exception as error:  # pickles run users' code
                 _log.warning("cannot copy the setting %s of %s: %s", name, library, type(error).__name__)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import inspect
-import pickle
 import sys
 from collections.abc import Callable
 from contextlib import suppress
@@ -14,6 +13,7 @@ from weakref import WeakValueDictionary
 
 import cloudpickle
 
+from hexdag_lab.pickling.stored_pickles import load_stored
 from hexdag_lab.support.import_hooks import on_import
 
 _functions: WeakValueDictionary[int, FunctionType] = WeakValueDictionary()  # of nodes, by their ids
@@ -59,7 +59,7 @@ def _helper(owner: int, name: str, by_value: bytes) -> Any:
     function = _functions.get(owner)
     if function is not None and name in function.__globals__:
         return function.__globals__[name]
-    return pickle.loads(by_value)
+    return load_stored(by_value)
 
 
 @cache

@@ -17,7 +17,6 @@ from sphinx.ext.napoleon import GoogleDocstring
 
 import hexdag_lab as hx
 from hexdag_lab.cli.main import parser
-from hexdag_lab.core.base.moved_modules import MOVED
 from hexdag_lab.core.machine import events
 
 ROOT = Path(__file__).parents[2]
@@ -159,7 +158,7 @@ def test_the_manual_uses_no_plumbing() -> None:
         if ":meta private:" in (member.__doc__ or "")
     ]
     assert r"\blab\.feed\b" in private
-    old = "|".join([*private, *(re.escape(f"hexdag_lab.{name}") + r"\b" for name in MOVED)])
+    old = "|".join(private)
     pages = [ROOT / "README.md", *DOCS.rglob("*.md"), *ROOT.glob("notebooks/*.ipynb")]
     assert [(page.name, use) for page in pages for use in re.findall(old, page.read_text("utf-8"))] == []
 

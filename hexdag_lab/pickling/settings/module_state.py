@@ -24,6 +24,7 @@ from hexdag_lab.core.dag.code.identity.clients.history import texts_of
 from hexdag_lab.core.dag.code.own_code import is_own
 from hexdag_lab.core.dag.code.syntax import body_of, run_at_once
 from hexdag_lab.core.runs.settings import PathStep, SettingPlace
+from hexdag_lab.pickling.stored_pickles import load_stored
 
 from .effects import lazy_names
 from .library_globals import is_vendored
@@ -136,7 +137,7 @@ _applied = WeakKeyDictionary[ModuleType, State]()
 
 @lru_cache(maxsize=256)
 def _decoded(text: str) -> State:
-    state: State = pickle.loads(b64decode(text)) if text else {}
+    state: State = load_stored(b64decode(text)) if text else {}
     return state
 
 
@@ -165,7 +166,7 @@ def apply(module: ModuleType, text: str, *, keeps_environment: bool) -> list[Set
     as_written = {path: data for path, data in literals.items() if path in undone}
     kept = []
     for path, data in (as_written | state).items():
-        if before.get(path) != data and not _set(module, path, pickle.loads(data), keeps_environment):
+        if before.get(path) != data and not _set(module, path, load_stored(data), keeps_environment):
             kept.append(SettingPlace(module.__name__, path))
     return kept
 

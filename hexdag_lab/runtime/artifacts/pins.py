@@ -14,6 +14,7 @@ from hexdag_lab.core.runs.pinned import pin_name
 from hexdag_lab.core.runs.surroundings import Surroundings
 from hexdag_lab.pickling import module_files
 from hexdag_lab.pickling.ship import modules_in
+from hexdag_lab.pickling.stored_pickles import load_stored
 from hexdag_lab.ports import Store
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.journal.hmac_key import HmacKey
@@ -28,7 +29,7 @@ async def read_pins(store: Store, run: str, hmac_key: HmacKey) -> tuple[Pins, in
     if value is None:
         return {}, 0
     data = hmac_key.decrypt("pins", value.data, run.encode())
-    return {} if data is None else pickle.loads(zlib.decompress(data)), value.rev
+    return {} if data is None else load_stored(zlib.decompress(data)), value.rev
 
 
 def encrypt_pins(pins: Pins, run: str, hmac_key: HmacKey) -> bytes:

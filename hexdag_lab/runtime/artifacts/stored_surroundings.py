@@ -27,6 +27,7 @@ from hexdag_lab.core.runs.attempt_kind import AttemptKind
 from hexdag_lab.core.runs.pinned import FIRST, pin_name, secrets_of, version_key, with_secrets_of
 from hexdag_lab.core.runs.surroundings import RunNotice, Surroundings
 from hexdag_lab.core.studies.terms import parent_of
+from hexdag_lab.pickling.stored_pickles import load_stored
 from hexdag_lab.ports import Pool, Store, Surrounding
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.journal.hmac_key import HmacKey
@@ -61,7 +62,7 @@ async def holder_of(store: Store, run: str, hmac_key: HmacKey) -> tuple[Holder |
     if data is None:
         return None, value.rev
     try:
-        holder = Holder(*pickle.loads(zlib.decompress(data)))  # only the lab's key can have written it
+        holder = Holder(*load_stored(zlib.decompress(data)))  # only the lab's key can have written it
     except (ValueError, TypeError):
         return None, value.rev
     if not hasattr(holder.surroundings, "assigned"):  # stored by release 0.7 or earlier

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import pickle
 import sys
 from collections.abc import Callable
 from contextlib import suppress
@@ -22,6 +21,7 @@ from hexdag_lab.pickling.settings.call_state import snapshot_attributes, snapsho
 from hexdag_lab.pickling.settings.effects import CALLED, COMPUTED
 from hexdag_lab.pickling.settings.values import CONTAINERS, MISSING, attributes_of, backing_field, read, write
 from hexdag_lab.pickling.ship import unpack
+from hexdag_lab.pickling.stored_pickles import load_stored
 from hexdag_lab.support.import_hooks import after_imports
 from hexdag_lab.worker import model_settings
 
@@ -181,7 +181,7 @@ def _assign(module: ModuleType, setting: AssignedSetting, scope: str) -> bool:
     *path, step = setting.place.path
     try:
         if setting.is_plain:
-            value = pickle.loads(setting.data)
+            value = load_stored(setting.data)
         else:
             [value] = unpack(setting.data, sha256(setting.data).hexdigest(), scope=scope)
         model_settings.note_secrets(setting.place.name, value)

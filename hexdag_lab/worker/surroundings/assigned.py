@@ -28,6 +28,7 @@ from hexdag_lab.pickling.settings.effects import CALLED, COMPUTED
 from hexdag_lab.pickling.settings.origins import is_cached_result
 from hexdag_lab.pickling.settings.values import CONTAINERS, MISSING, attributes_of, is_plain, secrets_in, value_at
 from hexdag_lab.pickling.ship import own_modules, pack_value
+from hexdag_lab.pickling.stored_pickles import load_stored
 from hexdag_lab.worker import model_settings
 
 MAX_BYTES = 200_000  #: of one setting; a larger value is data, or a local model
@@ -183,7 +184,7 @@ def for_sandbox(settings: Iterable[AssignedSetting]) -> tuple[AssignedSetting, .
 
 
 def _is_harmless(setting: AssignedSetting) -> bool:
-    value = pickle.loads(setting.data)
+    value = load_stored(setting.data)
     name = setting.place.name
     if type(value) in (bool, int, float, type(None)):
         return not is_secret_name(name)

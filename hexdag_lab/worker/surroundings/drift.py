@@ -22,6 +22,7 @@ from hexdag_lab.pickling.module_files import ModuleFile
 from hexdag_lab.pickling.settings import module_state
 from hexdag_lab.pickling.settings.library_globals import is_library
 from hexdag_lab.pickling.settings.values import SCALARS, attributes_of
+from hexdag_lab.pickling.stored_pickles import load_stored
 
 from .assigned import shown_value
 
@@ -137,9 +138,9 @@ def module_changes(
         before = module_state.values_in(file.text, old[name].state)
         for path, data in module_state.values_in(file.text, file.state).items():
             place = SettingPlace(name, path)
-            value = pickle.loads(data)
+            value = load_stored(data)
             is_assigned = any(SettingPlace(side.module, side.path[: len(path)]) == place for side in assigned)
-            is_same = path in before and (before[path] == data or pickle.loads(before[path]) == value)
+            is_same = path in before and (before[path] == data or load_stored(before[path]) == value)
             # A module that had not been imported had no state to compare with.
             if not is_same and (is_assigned or (path in before and not only_assigned)):
                 yield _line(str(place), shown_value(place.name, value))

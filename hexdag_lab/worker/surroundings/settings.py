@@ -7,7 +7,6 @@ Those of `model_settings` travel with them.
 from __future__ import annotations
 
 import logging
-import pickle
 import sys
 import threading
 import warnings
@@ -17,6 +16,7 @@ from typing import Any, Protocol
 
 import cloudpickle
 
+from hexdag_lab.pickling.stored_pickles import load_stored
 from hexdag_lab.support.import_hooks import after_import
 from hexdag_lab.worker import model_settings
 
@@ -210,7 +210,7 @@ class WorkerSettings:
         values = self._wanted.get(name)
         try:
             with warnings.catch_warnings(action="ignore"):  # the notebook has shown them
-                _library(name).set(None if values is None else _each(pickle.loads, values))
+                _library(name).set(None if values is None else _each(load_stored, values))
             self._set[name] = _copied(_library(name).state())
         except Exception as error:  # this release keeps its settings elsewhere
             _log.warning("cannot set the settings of %s: %r", name, error)

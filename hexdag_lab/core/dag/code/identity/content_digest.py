@@ -25,7 +25,7 @@ from types import CodeType, FunctionType, MethodType, ModuleType
 from typing import Any
 
 from hexdag_lab.core.base.canon import canonical, digest
-from hexdag_lab.core.base.moved_modules import released_name
+from hexdag_lab.core.base.stored_names import name_in_digests
 from hexdag_lab.core.dag.code.lookups import absolute
 from hexdag_lab.core.dag.code.own_code import FILE_NODES, THIS, is_own, package_of
 from hexdag_lab.core.dag.code.references import annotations_of, cells_of, globals_of, module_of, plain_function
@@ -100,7 +100,7 @@ class ContentDigest:
 
     def name_with_release(self, name: str, module: str) -> bytes:
         """Return how a library's object counts in a digest, as in b"DataFrame@pandas==2.2.0"."""
-        return name.encode() + b"@" + self.release(released_name(module))
+        return name.encode() + b"@" + self.release(name_in_digests(module))
 
     def describe(self, value: Any) -> list[bytes]:
         """Return the content of an object: a tag for its kind, followed by references to its parts."""
@@ -334,7 +334,7 @@ def _sort_key(value: Any) -> bytes:
     if is_plain(value):
         return canonical(value)
     name: str = getattr(value, "__qualname__", type(value).__qualname__)
-    return name.encode() + b"@" + _release(released_name(module_of(value)))
+    return name.encode() + b"@" + _release(name_in_digests(module_of(value)))
 
 
 def scope_of_class(cls: type) -> dict[str, Any]:
