@@ -7,7 +7,6 @@ Only the bytes are limited. A sheet may have all of Excel's 1,048,576 rows, and 
 
 from __future__ import annotations
 
-import codecs
 import csv
 import json
 import re
@@ -20,6 +19,7 @@ from itertools import islice
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from hexdag_lab.core.base.encoding import decode_text
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.base.field_types import brief
 from hexdag_lab.core.base.limits import MOST_FILE
@@ -34,6 +34,7 @@ DELIMITERS = ",;\t|"
 FIRST_ROWS = 1000  #: of a large table, whose keys are checked before the others are read
 _ZIP = b"PK\x03\x04"
 _OTHER_TABLES = (b"\xd0\xcf\x11\xe0", b"PAR1")  #: .xls or an encrypted workbook, and Parquet
+_END_OF_FILE = "\x1a"  #: added by `copy` on Windows, and by some old exports
 _JSON_START = re.compile(r"\s*(\{|\[\s*[{\]])")
 _LINE = re.compile(r".*\n|.+")
 _WHOLE_NUMBER = re.compile(r"0*(\d+?)(?:[.,]0+)?")
@@ -183,19 +184,9 @@ def _plain_spelling(key: str) -> str:
 def _decode(data: bytes, encoding: str | None) -> str:
     if data.startswith(_OTHER_TABLES):
         raise SchemaError("it is not a text file; save it as CSV, or as .xlsx without a password")
-    if encoding is None:
-        encoding = "utf-16" if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "utf-8"
-    try:
-        text = data.decode(encoding)
-    except LookupError:
-        raise SchemaError(f"there is no encoding {encoding!r}; common ones are utf-8 and cp1252") from None
-    except UnicodeDecodeError as error:
-        line = data.count(b"\n", 0, error.start) + 1
-        fix = 'save it as "CSV UTF-8", or name its encoding, such as --encoding cp1252 for Excel on Windows'
-        raise SchemaError(f"line {line} is not {encoding}; {fix}") from None
-    if "\0" in text:
-        raise SchemaError("it has NUL characters; remove them, or name its encoding, such as --encoding utf-16-le")
-    return text.lstrip("\ufeff").removesuffix("\x1a")
+    fix = 'save it as "CSV UTF-8", or name its encoding: --encoding cp1252 for Excel on Windows, or utf-16-le'
+    text = decode_text(data, encoding, fix=fix)
+    return text.removesuffix(_END_OF_FILE)
 
 
 def _json_records(text: str, key: Sequence[str]) -> PlacedRecords:

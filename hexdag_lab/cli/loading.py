@@ -5,7 +5,6 @@ from __future__ import annotations
 import importlib.util
 import sys
 import traceback
-from codecs import BOM_UTF16_BE, BOM_UTF16_LE
 from pathlib import Path
 from types import ModuleType
 from typing import TypeVar
@@ -27,8 +26,6 @@ def load_with_module(target: str, kind: type[T], default: str) -> tuple[T, Modul
     how = f"write FILE.py:NAME, where NAME is a {kind.__name__} in it"
     if not path.is_file():
         raise ValueError(f"there is no file {file!r}; {how}")
-    if path.read_bytes().startswith((BOM_UTF16_LE, BOM_UTF16_BE)):
-        raise ValueError(f"{file} is saved as UTF-16, which Python cannot run; save it as UTF-8")
     module_name = path.stem if path.stem not in sys.modules else f"{path.stem}_file"
     spec = importlib.util.spec_from_file_location(module_name, path)
     if spec is None or spec.loader is None:
@@ -39,6 +36,8 @@ def load_with_module(target: str, kind: type[T], default: str) -> tuple[T, Modul
         spec.loader.exec_module(module)
     except Exception as error:  # the user's file may raise anything
         lines = [frame.lineno for frame in traceback.extract_tb(error.__traceback__) if frame.filename == str(path)]
+        if isinstance(error, SyntaxError | ValueError) and not lines:
+            _check_encoding(file, path)  # of UTF-16, Python says only that it has null bytes
         where = f"{file}, line {lines[-1]}" if lines else file
         raise ValueError(f"{where}: {type(error).__name__}: {error}") from error
     found = getattr(module, name or default, None)
@@ -46,3 +45,11 @@ def load_with_module(target: str, kind: type[T], default: str) -> tuple[T, Modul
         names = ", ".join(sorted(key for key, value in vars(module).items() if isinstance(value, kind)))
         raise HexdagError(f"{file} has no {kind.__name__} named {name or default!r}; it has {names or 'none'}")
     return found, module
+
+
+def _check_encoding(file: str, path: Path) -> None:
+    try:
+        importlib.util.decode_source(path.read_bytes())
+    except (SyntaxError, UnicodeError) as error:
+        problem = f"{file} is neither UTF-8 nor in an encoding that it declares, so Python cannot run it"
+        raise ValueError(f"{problem}; save it as UTF-8") from error

@@ -33,6 +33,8 @@ def command(tmp_path, capsys, monkeypatch):
     [
         CSV.replace("\n", "\r\n").encode("utf-8-sig"),
         CSV.replace(",", "\t").encode("utf-16"),
+        f"\ufeff{CSV}".encode("utf-16-be"),
+        f"\ufeff{CSV}\x1a".encode("utf-8-sig"),
         'sep=;\nTickets;;\n\n ID ;text;\n"007";Zoë;\n;;\n17.0;b;'.encode(),
         '{"id": "007", "text": "Zoë"}\n\n{"id": "17.0", "text": "b"}'.encode(),
     ],
@@ -43,10 +45,20 @@ def test_a_file_gives_the_same_cases_however_it_was_saved(tmp_path, data):
     assert read_cases(tmp_path / "cases", ["id"]) == wanted
 
 
+@pytest.mark.parametrize("encoding", ["cp1252", "cp850", "utf-16-le", "utf-32"])
+def test_a_file_in_another_encoding_is_refused_until_that_is_named(tmp_path, encoding):
+    (tmp_path / "cases").write_bytes(CSV.encode(encoding))
+    with pytest.raises(hx.SchemaError, match="--encoding"):
+        read_cases(tmp_path / "cases", ["id"])
+    assert read_cases(tmp_path / "cases", ["id"], encoding)["007"]["text"] == "Zoë"
+
+
 @pytest.mark.parametrize(
     ("data", "problem"),
     [
-        (CSV.encode("cp1252"), "line 2.*--encoding"),
+        (CSV.encode("cp1252"), "line 2: byte 0xeb is not UTF-8.*--encoding cp1252"),
+        (b"\xef\xbb\xbfid\n1\n\xeb", "line 3: byte 0xeb is not UTF-8"),
+        (CSV.encode("utf-16")[:-1], "is not UTF-16"),
         (b"id,text\n1,a\n,b\n", "line 3: its key is empty"),
         (b"id,text\n1,a\n1,b\n", "line 2 and line 3"),
         (b'id,text\n1,"a\n2,b\n', "line 2 has a misplaced quote"),

@@ -6,7 +6,6 @@ letters. So such a file is an error.
 
 from __future__ import annotations
 
-from json import detect_encoding
 from unicodedata import normalize
 
 from .errors import SchemaError
@@ -17,15 +16,36 @@ _MARK_MISREAD = _MARK.encode().decode("cp1252")
 
 def text_of(source: str | bytes) -> str:
     """Decode bytes, or take text as it is, and remove a byte-order mark. Raises `SchemaError`."""
-    if isinstance(source, str):
-        if source.startswith(_MARK_MISREAD):
-            raise SchemaError("the text is UTF-8 but was read with another encoding; use open(file, encoding='utf-8')")
-        return source.removeprefix(_MARK)
+    if isinstance(source, bytes):
+        return decode_text(source)
+    if source.startswith(_MARK_MISREAD):
+        raise SchemaError("the text is UTF-8 but was read with another encoding; use open(file, encoding='utf-8')")
+    return source.removeprefix(_MARK)
+
+
+def decode_text(data: bytes, encoding: str | None = None, *, fix: str = "save the file as UTF-8") -> str:
+    """Return the text of a file, without its byte-order mark. Raises `SchemaError`, whose message ends with `fix`.
+
+    Unless `encoding` names a codec of Python, the file is in UTF-8, or in UTF-16 with its mark."""
+    import webencodings  # workers import this module, and read no such files
+
+    text: str
     try:
-        return source.decode(detect_encoding(source), "surrogatepass").removeprefix(_MARK)
+        if encoding is None:
+            text, _ = webencodings.decode(data, "utf-8", errors="strict")
+        else:
+            text = data.decode(encoding)
+    except LookupError:
+        raise SchemaError(f"there is no encoding {encoding!r}; common ones are utf-8 and cp1252") from None
     except UnicodeDecodeError as error:
-        line, byte = source.count(b"\n", 0, error.start) + 1, source[error.start]
-        raise SchemaError(f"line {line}: byte 0x{byte:02x} is not UTF-8; save the file as UTF-8") from error
+        line = error.object.count(b"\n", 0, error.start) + 1
+        byte = error.object[error.start]
+        name = encoding or error.encoding.upper()
+        raise SchemaError(f"line {line}: byte 0x{byte:02x} is not {name}; {fix}") from error
+    if "\0" in text:
+        cause = "it has NUL characters, like a file in UTF-32, or in UTF-16 without a byte-order mark"
+        raise SchemaError(f"{cause}; remove them, or {fix}")
+    return text.lstrip(_MARK)
 
 
 def composed(name: str) -> str:

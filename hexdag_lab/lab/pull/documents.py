@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import codecs
 import io
 import json
 import tokenize
@@ -13,8 +14,6 @@ from hexdag_lab.core.base.errors import Refused
 
 from .cells import SourceCell
 from .notebook_json import source_of, with_cells
-
-_BOM = b"\xef\xbb\xbf"
 
 
 class Document(NamedTuple):
@@ -56,17 +55,24 @@ def document_of(name: str, data: bytes) -> Document:
 
 def text_document(name: str, data: bytes) -> Document:
     """Read a file that has a prompt. Raises `Refused`."""
-    encoding = "utf-8-sig" if data.startswith(_BOM) else "utf-8"
+    text, encoding = _read_utf_8(name, data)
+    return Document(name, data, encoding, (SourceCell(name, 0, text),))
+
+
+def _read_utf_8(name: str, data: bytes) -> tuple[str, str]:
+    """Return a file's text, and the encoding that writes the same bytes again. Raises `Refused`."""
+    # Not `webencodings.decode`: it does not tell whether it has dropped a mark, which a pull must write back.
+    encoding = "utf-8-sig" if data.startswith(codecs.BOM_UTF8) else "utf-8"
     try:
-        return Document(name, data, encoding, (SourceCell(name, 0, data.decode(encoding)),))
+        return data.decode(encoding), encoding
     except UnicodeError:
-        raise _unreadable(f"{name} is no longer UTF-8", "save it as UTF-8") from None
+        raise _unreadable(f"{name} is not UTF-8", "save it as UTF-8") from None
 
 
 def _notebook(name: str, data: bytes) -> Document:
-    encoding = "utf-8-sig" if data.startswith(_BOM) else "utf-8"
+    text, encoding = _read_utf_8(name, data)
     try:
-        notebook = json.loads(data.decode(encoding))
+        notebook = json.loads(text)
         if notebook["nbformat"] != 4 or not isinstance(notebook["nbformat_minor"], int):
             raise ValueError(f"it has format {notebook['nbformat']!r}.{notebook['nbformat_minor']!r}, not 4")
         for number, cell in enumerate(notebook["cells"], 1):

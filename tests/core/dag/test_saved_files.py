@@ -19,7 +19,7 @@ FORMS = [("to_json", hx.Dag.from_json), ("to_yaml", hx.Dag.from_yaml)]
 
 @pytest.mark.parametrize(("written", "read"), FORMS)
 class TestAGraphFile:
-    @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32"])
+    @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
     @pytest.mark.parametrize("line_end", ["\n", "\r\n", "\r"])
     def test_in_any_encoding_that_it_names(self, written, read, encoding, line_end):
         data = getattr(DAG, written)().replace("\n", line_end).encode(encoding)
@@ -33,6 +33,11 @@ class TestAGraphFile:
         line = data[: data.index(b"\xdc")].count(b"\n") + 1
         with pytest.raises(hx.SchemaError, match=f"line {line}: byte 0xdc is not UTF-8; save the file as UTF-8"):
             read(data, CATALOG)
+
+    @pytest.mark.parametrize("encoding", ["utf-16-le", "utf-16-be", "utf-32"])
+    def test_in_a_rare_encoding_is_refused_with_the_fix(self, written, read, encoding):
+        with pytest.raises(hx.SchemaError, match=r"NUL characters.*save the file as UTF-8"):
+            read(getattr(hx.Dag.of(fit), written)().encode(encoding), CATALOG)
 
     def test_read_in_the_wrong_encoding_says_so(self, written, read):
         misread = getattr(DAG, written)().replace("😀", "").encode("utf-8-sig").decode("cp1252", "replace")
