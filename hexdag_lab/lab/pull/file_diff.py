@@ -9,6 +9,7 @@ from __future__ import annotations
 import os
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from difflib import unified_diff
 from pathlib import Path
 
 from hexdag_lab.core.base.errors import Refused
@@ -33,7 +34,6 @@ from .cell_edits import executed_project
 from .cells import SourceCell, changed_cells
 from .functions import functions_in_file, latest_function
 from .history import NodeHistory, NodeRevision, histories
-from .hunks import unified
 from .merge import Merged, merge
 from .project import Project
 from .study_cells import without_study_cells
@@ -76,15 +76,20 @@ def file_diff(project: Project, state: RunState, old: Dag, new: Dag, labels: tup
         if texts is None:
             return None
         label = _label(now or was, folder, names, executed=project.executed)
-        lines += unified(*texts, *(f"{side}/{label}" for side in labels))
+        lines += _diff_lines(*texts, label, labels)
     if not lines:
         return None
     for name in names:
         unwritten = [line for text in _unwritten(name, *sides) for line in python_lines(text)]
         label = f"{name}, which also runs this code that a pull leaves out"
-        lines += unified([], unwritten, *(f"{side}/{label}" for side in labels))
+        lines += _diff_lines([], unwritten, label, labels)
     unseen = tuple(text for text in after.unapproved if text not in before.unapproved)
     return TextDiff("".join(f"{visible(line)}\n" for line in lines), unseen)
+
+
+def _diff_lines(old: Sequence[str], new: Sequence[str], name: str, labels: Sequence[str]) -> Iterator[str]:
+    old_label, new_label = labels
+    return unified_diff(old, new, f"{old_label}/{name}", f"{new_label}/{name}", lineterm="")
 
 
 def _first_merge(project: Project, state: RunState, nodes: Mapping[str, NodeHistory]) -> Merged:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
+from difflib import unified_diff
 from itertools import chain, count
 from pathlib import Path
 from typing import NamedTuple
@@ -39,7 +40,6 @@ from .commit_subject import authors_of, title_of_versions
 from .documents import Document
 from .header import with_header
 from .history import NodeHistory, histories
-from .hunks import unified
 from .interrupted import recover
 from .merge import Merged, merge
 from .pairs import paired_with
@@ -298,7 +298,8 @@ def _diff(old: Sequence[SourceCell], new: Sequence[SourceCell]) -> Iterator[str]
         assert cell is not None
         texts = (masked_code(side.text) if side else "" for side in (was, now))
         before, after = ([line.rstrip("\r\n") for line in lines_of(text)] for text in texts)
-        yield from (f"{line}\n" for line in unified(before, after, cell.label(cell.file), cell.label(cell.file)))
+        label = cell.label(cell.file)
+        yield from (f"{line}\n" for line in unified_diff(before, after, label, label, lineterm=""))
 
 
 # -- The commit message for a pull: what was changed and why, who proposed it, and who approved it.

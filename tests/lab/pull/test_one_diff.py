@@ -1,4 +1,4 @@
-"""The diff that a reviewer reads is the one that git shows after the pull, and has all code that will run."""
+"""The diff that a reviewer reads is what a pull does to the file, and has all code that will run."""
 
 import shutil
 import subprocess
@@ -6,7 +6,6 @@ import sys
 
 import pytest
 
-from hexdag_lab.lab.pull import hunks
 from hexdag_lab.lab.pull.commit_subject import subject_of
 from hexdag_lab.views.model.shown_diff import review
 from tests.lab.pull.conftest import FIT, NEW, OLD, PIPELINE
@@ -29,7 +28,7 @@ def changed(diff):
 
 @pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("git"), reason="needs git")
-def test_the_card_shows_what_git_shows_after_the_pull(folder):
+def test_the_card_shows_a_patch_that_gives_the_pulled_file(folder):
     run = folder.start()
     proposal = run.edit(code=CODE, params={"middle": {"n": 3}, "fit": {"depth": 4}}, by="claude")
     shown = proposal.diff
@@ -37,9 +36,9 @@ def test_the_card_shows_what_git_shows_after_the_pull(folder):
     folder.approve(proposal)
     assert hunks_in(folder.pulled()) == hunks_in(shown)
     (folder.home / "before.txt").write_text(PIPELINE)
-    command = ["git", "diff", "--no-index", "--no-color", "before.txt", "pipe.py"]
-    git = subprocess.run(command, cwd=folder.home, capture_output=True, text=True, check=False).stdout
-    assert hunks_in(git) == hunks_in(shown)
+    patch = f"--- a/before.txt\n+++ b/before.txt{hunks_in(shown)}"
+    subprocess.run(["git", "apply"], input=patch, cwd=folder.home, text=True, check=True)
+    assert (folder.home / "before.txt").read_text() == folder.text
     assert proposal.diff == shown
     assert folder.text.index("def middle(load, n=3)") < folder.text.index("def fit(middle, depth=4)")
 
@@ -52,11 +51,6 @@ def test_a_file_that_passed_ruff_still_does(folder):
     command = [sys.executable, "-m", "ruff", "check", "--isolated", "--no-cache", "--select", "I,F,E4", folder.file]
     checked = subprocess.run(command, capture_output=True, text=True, check=False)
     assert checked.returncode == 0, checked.stdout
-
-
-def test_without_git_the_diff_is_still_there(monkeypatch):
-    monkeypatch.setenv("PATH", "")
-    assert hunks.unified(["a", "b"], ["a", "c"], "x", "y") == ["--- x", "+++ y", "@@ -1,2 +1,2 @@", " a", "-b", "+c"]
 
 
 @pytest.mark.slow
