@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 import hexdag_lab as hx
 from hexdag_lab.core.runs.sandbox import Denial, explain_denials
 
@@ -29,3 +31,17 @@ def test_what_no_sandbox_allows_gets_no_such_advice() -> None:
 
 def test_nothing_denied_needs_no_sentence() -> None:
     assert explain_denials((), hx.Sandbox()) == ""
+
+
+@pytest.mark.parametrize(
+    ("memory", "count"),
+    [("4GB", 4 * 10**9), (" 1.5 gb ", 15 * 10**8), ("512m", 512 * 10**6), ("2GiB", 2**31), ("1073741824", 2**30)],
+)
+def test_a_limit_on_memory_may_be_text(memory, count):
+    assert hx.Sandbox(memory=memory).memory == count
+
+
+@pytest.mark.parametrize("memory", ["much", "", "4", "4,5GB", "-4GB", "4 apples", pytest.param("9" * 400, id="huge")])
+def test_a_text_that_is_no_limit_on_memory_is_refused(memory):
+    with pytest.raises(hx.SchemaError, match='such as "4GB"'):
+        hx.Sandbox(memory=memory)

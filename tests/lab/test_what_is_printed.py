@@ -18,8 +18,8 @@ def terminal(monkeypatch, encoding, errors="strict"):
 @pytest.mark.parametrize(
     ("encoding", "errors", "shown"),
     [
-        ("latin-1", "strict", "0.8 -> 0.9 ±0.1... é \\u65e5"),
-        ("ascii", "surrogateescape", "0.8 -> 0.9 +/-0.1... \\xe9 \\u65e5"),
+        ("latin-1", "strict", "0.8 \\u2192 0.9 ±0.1\\u2026 é \\u65e5"),
+        ("ascii", "surrogateescape", "0.8 \\u2192 0.9 \\xb10.1\\u2026 \\xe9 \\u65e5"),
         ("ascii", "replace", "0.8 ? 0.9 ?0.1? ? ?"),
         ("utf-8", "strict", "0.8 → 0.9 ±0.1… é 日"),
     ],

@@ -6,6 +6,7 @@ import json
 import re
 import shlex
 from collections.abc import Collection, Iterable, Iterator
+from contextlib import suppress
 from dataclasses import asdict, replace
 from typing import Any, Literal, NamedTuple, Protocol
 
@@ -24,8 +25,6 @@ MB, GB = 10**6, 10**9
 LEAST_MEMORY = 50 * MB  #: Python itself needs that much
 MIN_DIFFERENCES = 6  #: for a verdict: five rows that all fall one way still have a chance of 1 in 16
 UNCONFINED = "No sandbox: the code runs with the owner's permissions, and can read their files, secrets and keys."
-_UNITS = {"": 1, "k": 1000, "m": MB, "g": GB, "t": 1000 * GB, "ki": 2**10, "mi": 2**20, "gi": 2**30, "ti": 2**40}
-_SIZE = re.compile(r"\s*(\d{1,18}(?:\.\d+)?)\s*([kmgt]i?)?b?\s*", re.IGNORECASE)
 _NONE: FrozenDict[Any] = FrozenDict()
 
 
@@ -260,8 +259,11 @@ def _switch(given: object, name: str) -> bool:
 
 def _size(given: object) -> int:
     count = builtin(given)
-    if isinstance(count, str) and (match := _SIZE.fullmatch(count)):
-        count = float(match[1]) * _UNITS[(match[2] or "").lower()]
+    if isinstance(count, str):
+        from pydantic import ByteSize, TypeAdapter  # slow to load
+
+        with suppress(ValueError, OverflowError):  # the text is refused below
+            count = int(TypeAdapter(ByteSize).validate_python(count))
     if type(count) not in (int, float) or not LEAST_MEMORY <= count < 2**63:
         text = f'memory must be at least {size(LEAST_MEMORY)}, in bytes or as text such as "4GB"'
         raise SchemaError(f"Sandbox: {text}, not {brief(given)}")
