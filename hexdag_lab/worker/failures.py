@@ -9,10 +9,8 @@ import time
 import traceback
 from contextlib import suppress
 from dataclasses import replace
-from email.utils import parsedate_to_datetime
 from inspect import ismemberdescriptor
 from itertools import groupby, zip_longest
-from math import isfinite
 from pathlib import Path
 from pickle import PicklingError
 from types import TracebackType
@@ -27,6 +25,7 @@ from hexdag_lab.core.dag.code.secrets import masked, masked_code
 from hexdag_lab.core.dag.options import name_of_error
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.runs.run import Failure
+from hexdag_lab.model_calls.pacing import limits as rate_limits
 from hexdag_lab.serialization import preview as previewing
 
 from .error_secrets import secrets_near
@@ -34,7 +33,6 @@ from .error_secrets import secrets_near
 MAX_MESSAGE, MAX_TRACE = 10_000, 20_000  #: characters
 MAX_DETAILS, MAX_DETAIL = 20, 2000  #: notes or attributes that are kept of an error, and characters of each
 MAX_CAUSES = 5  #: chained exceptions that are shown
-MAX_WAIT = 1e9  #: seconds of a `Retry-After`
 
 
 class ExplainedFailure(Exception):
@@ -188,19 +186,10 @@ def _retry_after(error: BaseException) -> float | None:
             for part in (cause, getattr(cause, "response", None)):
                 headers = getattr(part, "headers", None)
                 said = getattr(part, "retry_after", None) if headers is None else headers.get("Retry-After")
-                if said is not None and (seconds := _seconds(said)) > 0:
+                if said is not None and (seconds := rate_limits.read_wait(str(said).strip(), time.time())):
                     return seconds
         cause = cause.__cause__
     return None
-
-
-def _seconds(said: Any) -> float:
-    """What a `Retry-After` means: seconds, or a date. Raises ValueError for anything else."""
-    try:
-        seconds = float(said)
-    except ValueError:
-        seconds = parsedate_to_datetime(said).timestamp() - time.time()
-    return min(seconds, MAX_WAIT) if isfinite(seconds) else 0.0
 
 
 def _trace(error: BaseException, causes: int = MAX_CAUSES) -> str:

@@ -129,6 +129,13 @@ def test_what_a_server_says_is_seconds_or_a_date_and_nonsense_is_ignored(wait, s
     assert failure_of(wrapped).retry_after == seconds
 
 
+@pytest.mark.parametrize("seconds", [7, 0.5, " 7 "])
+def test_an_error_may_name_its_own_wait(seconds):
+    error = RuntimeError("busy")
+    error.retry_after = seconds
+    assert failure_of(error).retry_after == float(seconds)
+
+
 def test_a_date_in_the_future_is_waited_for():
     error = RuntimeError("busy")
     error.response = Response(time.strftime("%a, %d %b %Y %H:%M:%S GMT", time.gmtime(time.time() + 60)))

@@ -60,10 +60,10 @@ def _can_never_fit(text: str) -> bool:
 
 def _named_waits(headers: Mapping[str, str], text: str, now: float) -> Iterator[float | None]:
     for name in ("retry-after-ms", "x-ms-retry-after-ms"):
-        yield _seconds(f"{headers.get(name, '')}ms", now)
-    yield _seconds(headers.get("retry-after", ""), now)
+        yield read_wait(f"{headers.get(name, '')}ms", now)
+    yield read_wait(headers.get("retry-after", ""), now)
     for duration in _WAIT_IN_BODY.findall(text):
-        yield _seconds(duration.lower(), now)
+        yield read_wait(duration.lower(), now)
 
 
 def _used_up(headers: Mapping[str, str], size: int, now: float) -> Iterator[_Limit]:
@@ -77,7 +77,7 @@ def _used_up(headers: Mapping[str, str], size: int, now: float) -> Iterator[_Lim
     for unit, fields in by_unit.items():
         is_for_tokens = "token" in unit
         needed = size if is_for_tokens else 1
-        reset = _seconds(fields.get("reset", ""), now)
+        reset = read_wait(fields.get("reset", ""), now)
         if reset and reset <= MAX_WAIT and _number(fields.get("remaining", "")) < needed:
             yield _Limit(reset, _number(fields.get("limit", "")) / needed, is_for_tokens)
 
@@ -86,7 +86,8 @@ def _number(text: str) -> float:
     return float(text) if re.fullmatch(_NUMBER, text) else 0.0
 
 
-def _seconds(text: str, now: float) -> float | None:
+def read_wait(text: str, now: float) -> float | None:
+    """Return the seconds that a header such as `Retry-After` asks to wait; None if it names no credible wait."""
     return next((seconds for seconds in _readings(text, now) if 0.001 <= seconds <= MAX_CREDIBLE), None)
 
 
