@@ -6,7 +6,6 @@ import argparse
 import json
 import sys
 from collections.abc import Callable
-from contextlib import suppress
 from functools import partial
 from typing import Any
 
@@ -16,6 +15,7 @@ from hexdag_lab.core.machine.explain.needed import needed_for
 from hexdag_lab.lab import Lab, Queue, Run
 from hexdag_lab.lab.notes import wait_for_agents
 from hexdag_lab.lab.proposal import ProposalHandle
+from hexdag_lab.support.typed_values import json_or_text
 
 from .queues import print_outcome, print_summary
 
@@ -105,9 +105,7 @@ def _remove_notes(run: Run, options: argparse.Namespace) -> ProposalHandle:
 
 
 def _set_result(run: Run, options: argparse.Namespace) -> ProposalHandle:
-    value = options.value
-    with suppress(ValueError):
-        value = json.loads(value)
+    value = json_or_text(options.value)
     return run.set_result(options.node, value, options.reason, options.by, title=options.title)
 
 

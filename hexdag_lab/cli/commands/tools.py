@@ -20,6 +20,7 @@ from hexdag_lab.lab import Lab
 from hexdag_lab.lab.agents.invitation import Guest, invited, with_password
 from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.support.text_files import read_stdin, read_text
+from hexdag_lab.support.typed_values import json_or_text
 
 if TYPE_CHECKING:
     from hexdag_lab.agent_tools.tools import Tool
@@ -120,7 +121,7 @@ def _arguments(options: argparse.Namespace) -> dict[str, Any]:
         if key in _CODE and schema.get("type") == "string":
             found[key] = _text("-") if words is None else words and _text(words)
         elif isinstance(words, str):
-            found[key] = given(f"{key}={words}", key)[1] if key == "value" else words
+            found[key] = json_or_text(words) if key == "value" else words
         elif words and schema["type"] == "array":
             found[key] = [item for word in words for item in _items(key, word, schema)]
         elif words:

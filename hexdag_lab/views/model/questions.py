@@ -13,6 +13,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.steps.record import StepEntry
 from hexdag_lab.core.runs.question import WAS_DONE, Question
 from hexdag_lab.runtime.publish.run_view import Read
+from hexdag_lab.support.typed_values import json_or_text
 
 from . import wording
 from .call_fields import argument_data, injected_fields
@@ -126,10 +127,7 @@ def typed_result(text: str) -> Any:
     """Return the `result=` of an answer from what a person has typed: JSON, or else text. Nothing gives its default."""
     if not text.strip():
         return ...
-    try:
-        return json.loads(text)
-    except (ValueError, RecursionError):
-        return text.strip()
+    return json_or_text(text.strip())
 
 
 _EMPTY: dict[str, Any] = {"string": "", "integer": 0, "number": 0, "boolean": False, "array": [], "object": {}}

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ast
 from collections.abc import Container
 from contextlib import suppress
 from itertools import count
@@ -22,6 +21,7 @@ from hexdag_lab.lab import Run
 from hexdag_lab.lab.agents.invitation import shared_catalog
 from hexdag_lab.lab.lab import connection_of, lab_of
 from hexdag_lab.runtime.agents.stored_catalog import catalog_for
+from hexdag_lab.support.typed_values import parse_value
 from hexdag_lab.views.model import wording
 from hexdag_lab.views.model.messages import DoAddStep
 from hexdag_lab.views.model.node_panel import needed_by
@@ -117,8 +117,8 @@ def _catalog_node(
 def _value(operation: Operation, param: str, text: str) -> Any:
     """People type eu for the text "eu", and 3 for the number, unless the parameter takes only texts."""
     field = operation.model.model_fields.get(param)
-    with suppress(ValueError, SyntaxError, ValidationError):
-        value = ast.literal_eval(text)
+    with suppress(ValueError, ValidationError):
+        value = parse_value(text)
         if field is not None:
             TypeAdapter(field.annotation).validate_python(value)
         return value

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import ast
-import json
 from contextlib import suppress
 from typing import Any
 
@@ -12,6 +10,7 @@ from hexdag_lab.lab import Run
 from hexdag_lab.lab.run import rewind_as
 from hexdag_lab.lab.trial_plans import AS_RECORDED
 from hexdag_lab.runtime.publish.conversations.reader import ConversationReader
+from hexdag_lab.support.typed_values import parse_value
 from hexdag_lab.views.model.messages import DoRewind
 
 
@@ -37,9 +36,8 @@ def _typed_like(recorded: Any, text: str) -> Any:
     """Parse `text` as a value, unless the recorded result was text: then it stays text, even if it looks like JSON."""
     if isinstance(recorded, str):
         return text
-    for parse in (json.loads, ast.literal_eval):
-        with suppress(ValueError, SyntaxError, TypeError, RecursionError):
-            return parse(text.strip())
+    with suppress(ValueError):
+        return parse_value(text)
     if recorded is None:
         return text
     raise SchemaError(

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ast
 import logging
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
@@ -32,6 +31,7 @@ from hexdag_lab.lab.file_support import built_in_agent, built_in_names
 from hexdag_lab.lab.proposal import Voted
 from hexdag_lab.lab.queue import Queue
 from hexdag_lab.lab.run_index import GOING_ON
+from hexdag_lab.support.typed_values import parse_value
 from hexdag_lab.views.model import messages, tally
 from hexdag_lab.views.model.case_rating import edited_expect, kept_note
 from hexdag_lab.views.model.decision import MOST_ROWS
@@ -649,6 +649,6 @@ def _undone(target: Dag, dag: Dag, name: str) -> Dag:
 def literal(text: str, what: str) -> Any:
     """A value that a user has typed. Raises `DagError`."""
     try:
-        return ast.literal_eval(text)
-    except (ValueError, SyntaxError) as error:
+        return parse_value(text)
+    except ValueError as error:
         raise DagError(f"{what} must be a Python literal, such as 3 or 'text', not {text}") from error
