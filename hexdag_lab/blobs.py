@@ -337,6 +337,7 @@ def _write_durably(path: Path, data: bytes) -> None:
 @contextmanager
 def _locked(folder: Path) -> Iterator[None]:
     """Keep other processes from deleting or renewing the blobs of a folder, where the file system has locks."""
+    # Not `filelock`, which needs a file among the blobs, and write access to it for every user of the lab.
     if sys.platform == "win32":
         yield
     else:

@@ -13,6 +13,7 @@ from hexdag_lab.core.base.errors import Refused
 @contextmanager
 def lock_working_directory() -> Iterator[None]:
     """Lock the folder itself, which leaves no file, even after a kill. Raises `Refused` if it is locked."""
+    # Not `filelock`, which would leave a file in the user's project.
     with ExitStack() as stack:
         try:
             descriptor = os.open(os.curdir, os.O_RDONLY)

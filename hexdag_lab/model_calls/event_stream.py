@@ -1,6 +1,7 @@
 """Amazon's binary event stream. It is stored as lines of JSON, so keys can be masked, and framed again for a replay.
 
 A frame has its length, that of its headers, a checksum, the headers, a payload and a second checksum.
+botocore cannot write frames, and need not be installed where they are read, so both are done here.
 """
 
 from __future__ import annotations

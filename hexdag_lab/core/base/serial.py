@@ -36,6 +36,7 @@ def loads(text: bytes | str) -> Any:
 
 
 def _parsed(text: bytes | str) -> Any:
+    # `json` alone would make each event about a quarter slower to read, and pydantic alone refuses some stored rows.
     try:
         return from_json(text)
     except ValueError:  # text that `dumps` left to Python's own module, or no JSON at all

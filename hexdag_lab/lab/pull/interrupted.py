@@ -79,7 +79,7 @@ def recorded(new: Mapping[str, bytes], old: Mapping[str, bytes]) -> Iterator[Non
             with suppress(OSError):
                 record = stack.enter_context((folder / name).open("xb", buffering=0))
                 stack.callback((folder / name).unlink, missing_ok=True)
-                fcntl.flock(record, fcntl.LOCK_EX)
+                fcntl.flock(record, fcntl.LOCK_EX)  # `filelock` needs a second file, which a kill would leave behind
                 record.write(json.dumps({"files": files, "copies": copies}).encode())
         yield
 

@@ -1,4 +1,7 @@
-"""Finds the configuration that jupytext applies to a file, in the places and the order in which jupytext looks."""
+"""Finds the configuration that jupytext applies to a file, in the places and the order in which jupytext looks.
+
+Jupytext's own `load_jupytext_config` would run a `.jupytext.py`, and a check or a pull must not run such code.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Edits the cells in a notebook's JSON text. Loading and dumping it would change its layout and escapes."""
+"""Edits the cells in a notebook's JSON text. `nbformat` would change the layout and escapes of all others."""
 
 from __future__ import annotations
 

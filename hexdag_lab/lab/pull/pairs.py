@@ -1,4 +1,7 @@
-"""Finds the files that jupytext pairs with a notebook or a script. Jupyter takes a pair's cells from its text file."""
+"""Finds the files that jupytext pairs with a notebook or a script. Jupyter takes a pair's cells from its text file.
+
+Jupytext is no dependency, because installing it changes how the user's Jupyter opens and saves files.
+"""
 
 from __future__ import annotations
 

@@ -31,7 +31,7 @@ class MachineCache:
             self._folder.mkdir(mode=0o700, exist_ok=True)
             if self._folder.lstat().st_uid == os.getuid():
                 self._use = (self._folder / USERS).open("a+b")
-                fcntl.flock(self._use, fcntl.LOCK_SH)
+                fcntl.flock(self._use, fcntl.LOCK_SH)  # `filelock.FileLock` cannot be shared
         _remove_unused()
 
     def get(self, sha256: str, download: Callable[[str], bytes]) -> bytes:

@@ -232,6 +232,10 @@ class TestOtherForms:
         monkeypatch.setattr("yaml.__with_libyaml__", False)
         assert Dag.from_yaml(dag.to_yaml()) == dag
 
+    def test_yaml_may_have_a_tab_after_a_value(self) -> None:
+        text = Dag.of(load, fit).to_yaml().replace("schema: 1", "schema: 1\t# aligned by an editor")
+        assert Dag.from_yaml(text) == Dag.of(load, fit)
+
     def test_yaml_may_be_written_by_hand(self) -> None:
         text = Dag.of(load, fit).to_yaml()
         by_hand = "# the graph of May\n" + text.replace("backoff: 1.5", "backoff: +1.50e+0  # seconds")

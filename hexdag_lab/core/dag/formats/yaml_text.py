@@ -28,7 +28,8 @@ _UNTAGGED = (None, "!")
 
 def loads(text: str) -> Any:
     """The data in a YAML text; raises `SchemaError` with its line."""
-    if yaml.__with_libyaml__:  # much faster, but it refuses a few valid texts, and its errors do not quote the line
+    # Neither reads all graphs: libyaml refuses the lone surrogates that `dumps` writes, and PyYAML a tab after a value.
+    if yaml.__with_libyaml__:
         with suppress(yaml.YAMLError, UnicodeError):
             return _document(yaml.parse(text, yaml.CSafeLoader))
     try:
