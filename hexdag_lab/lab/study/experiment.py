@@ -264,8 +264,7 @@ class Experiment:
         definitions = (part for source in sources if source for part in source.definitions)
         readable = {"", "@hx.node", "import hexdag_lab as hx"}
         readable |= {line.strip() for part in definitions for line in part.text.split("\n")}
-        lines = diff.split("\n")
-        context = [line.partition(" @@")[2] if line.startswith("@@") else line for line in lines if line[:1] in " @"]
+        context = [line for line in diff.split("\n") if line.startswith(" ")]
         return all(line.strip() in readable for line in context)
 
     def diff_against(self, other: str) -> TextDiff:
