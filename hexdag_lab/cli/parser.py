@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import argparse
 import asyncio
-import contextlib
-import json
 import os
 import sys
 from collections.abc import Callable
@@ -20,6 +18,7 @@ from hexdag_lab.lab.connection.service import leader_of
 from hexdag_lab.lab.lab import DEFAULT_STORE, connection_of
 from hexdag_lab.lab.nearby_labs import folders_with_other_labs
 from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.support.typed_values import json_or_text
 
 from .abbreviations import StableParser
 from .output import screen as screen
@@ -135,9 +134,7 @@ def pair(text: str, what: str = "--input") -> tuple[str, str]:
 def given(text: str, what: str) -> tuple[str, Any]:
     """NAME=VALUE as a pair; the value is read as JSON if it is valid JSON, else as text."""
     name, value = pair(text, what)
-    with contextlib.suppress(ValueError):
-        return name, json.loads(value)
-    return name, value
+    return name, json_or_text(value)
 
 
 def node_parameter(text: str, what: str) -> tuple[str, str, Any]:

@@ -151,6 +151,7 @@ def is_small_text(content: bytes) -> bool:
 
 def encoding_of(content: bytes) -> str:
     """Return an encoding that reads some content, and writes the same bytes again."""
+    # Not `webencodings`: it drops the mark, and stored versions may be in UTF-32, whose secrets must be masked too.
     marked = (encoding for mark, encoding in _BOMS.items() if content.startswith(mark))
     encoding = next(marked, "utf-8")
     try:

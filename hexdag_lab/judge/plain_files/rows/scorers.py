@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import pickle
 import sys
 import warnings
 from collections.abc import Callable, Iterable
@@ -16,6 +15,7 @@ import pandas as pd
 
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.runs.metrics import Direction
+from hexdag_lab.pickling.stored_pickles import load_stored
 
 from .labels import Array, as_array, has_plain_values, length
 from .tables import is_table
@@ -133,7 +133,7 @@ class OwnScorer(NamedTuple):
 
     def load(self) -> MetricFunction:
         """Return it as a function of labels and predictions."""
-        call: OwnCall = pickle.loads(self.call)
+        call: OwnCall = load_stored(self.call)
         names = getattr(call.function, "__globals__", {})
         if names is not getattr(sys.modules.get(names.get("__name__", "")), "__dict__", None):
             names["print"] = lambda *_, **__: None  # the interval calls it hundreds of times

@@ -15,6 +15,7 @@ from numpy.typing import NDArray
 
 from hexdag_lab.core.dag.code.own_code import is_library_file
 from hexdag_lab.core.dag.code.secrets import masked
+from hexdag_lab.pickling.stored_pickles import load_stored
 from hexdag_lab.serialization.memory import copied, intern_buffer
 
 from .generators import GeneratorStates, restore_generators
@@ -43,11 +44,11 @@ class PickledValue(NamedTuple):
 
     def view(self) -> Any:
         """Return the value without copying its arrays, which must not be changed."""
-        return pickle.loads(self.data, buffers=self.buffers)[1]
+        return load_stored(self.data, buffers=self.buffers)[1]
 
     def load(self) -> Any:
         """Return a new copy of the value. In an attempt, its large arrays are mapped."""
-        return pickle.loads(self.data, buffers=map(copied, self.buffers))[1]
+        return load_stored(self.data, buffers=map(copied, self.buffers))[1]
 
 
 class _WritablePickler(cloudpickle.Pickler):  # type: ignore[misc]
@@ -81,7 +82,7 @@ class FrozenNames(NamedTuple):
         """Return the namespace, and continue where it was frozen. Without `copy`, this works only once."""
         buffers = [copied(buffer) if copy or not buffer.flags.writeable else buffer for buffer in self.buffers]
         # The user's functions refer to `names` as their globals, so the values are put into that very dict.
-        names, values = pickle.loads(self.data, buffers=buffers)
+        names, values = load_stored(self.data, buffers=buffers)
         names.update(values)
         enter(names)
         sys.modules["sklearn"].set_config(**self.settings)
