@@ -322,7 +322,7 @@ class Pool(Protocol):
         Args:
             run: The run's id.
             version: The number of the version.
-            change: A whole graph for the first version, and changesets on it for later ones.
+            change: A whole graph, or a changeset on the version before. The first version is always whole.
         """
 
     async def submit(self, tasks: Sequence[Task], code: ReadCode) -> None:

@@ -1,4 +1,4 @@
-"""The graph versions of runs in a worker: the first is sent as a whole graph, later ones as changesets."""
+"""The graph versions of runs in a worker: a new one is sent as a changeset, and any other as a whole graph."""
 
 from __future__ import annotations
 

@@ -11,14 +11,13 @@ the run's workers, with their scheduler. A *turn* is a request to an agent for a
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cache
 from typing import Any
 
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.base.lazy_modules import first_entry
 from hexdag_lab.core.dag.catalog import HIGH
-from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.runs.budget import budget_of
 from hexdag_lab.core.runs.run import SETTLED, RunStatus
 from hexdag_lab.core.votes.policies.people import PersonForRisk
@@ -182,7 +181,8 @@ def _follow_pool(step: Step, message: ms.Message) -> None:
 
 def _wake_if_needed(step: Step) -> None:
     """Wake a resting run if the step has given it work again. Otherwise only bring its status up to date."""
-    # `Publish` sends a version to the pool, which keeps none while the run rests. So drop it; `_wake` sends them all.
+    # `Publish` sends a version to the pool, which keeps none while the run rests. Only `_wake` sends any.
+    new_versions = [effect for effect in step.effects if isinstance(effect, ef.Publish)]
     step.effects = [effect for effect in step.effects if not isinstance(effect, ef.Publish)]
     state = step.state
     # A queue's stages never count as ended, so a finished queue would always seem to have nodes left.
@@ -192,7 +192,7 @@ def _wake_if_needed(step: Step) -> None:
     awaits_members = state.open or state.discussion.open  # open proposals, or agents that were asked something
     has_open_trial = state.is_trying  # somebody tries nodes out, without a proposal
     if has_unsettled_nodes or has_open_trial or awaits_members or _may_need_goal_check(step):
-        _wake(step)
+        _wake(step, new_versions)
     elif any(isinstance(event, ev.VersionCommitted) for event in step.events):
         # The run stays at rest, but its status may change: the new version may have removed the node that had failed.
         status = attempts.final_status(state)
@@ -200,10 +200,13 @@ def _wake_if_needed(step: Step) -> None:
             step.emit(ev.RunFinished, status=status)
 
 
-def _wake(step: Step) -> None:
+def _wake(step: Step, new_versions: Sequence[ef.Publish]) -> None:
     """Record that a resting run goes on, and send the pool and the agents what they need for that."""
     step.emit(ev.RunWoken)
-    step.effects = published(step.state) + step.effects  # the pool needs all versions again, before any task
+    # The pool needs all versions again, before any task. The new ones stay changesets, which are quick to send.
+    numbers = {effect.version for effect in new_versions}
+    old_versions = [effect for effect in published(step.state) if effect.version not in numbers]
+    step.effects = [*old_versions, *new_versions, *step.effects]
     # Ask again for agents' missing votes on calls of tools: the process that asked for them may have ended.
     step.effects += tool_voters.late_votes(step.state)
 
@@ -225,13 +228,11 @@ def recover(state: RunState) -> list[ef.Effect]:
     return [*published(state), *unasked(state), *unanswered(state), *turns.awaited_replies(state)]
 
 
-def published(state: RunState) -> list[ef.Effect]:
-    """All versions, for workers that know none of them."""
-    effects: list[ef.Effect] = []
-    for older, version in zip((None, *state.versions), state.versions, strict=False):
-        change = version.dag if older is None else Changeset.between(older.dag, version.dag)
-        effects.append(ef.Publish(version.number, change))
-    return effects
+def published(state: RunState) -> list[ef.Publish]:
+    """All versions, for workers that may know none of them.
+
+    Each is a whole graph, so that a run which wakes for every question does not compare and send its whole history."""
+    return [ef.Publish(version.number, version.dag) for version in state.versions]
 
 
 def unasked(state: RunState) -> list[ef.AskVote]:

@@ -67,7 +67,7 @@ class Forget(NamedTuple):
 
 
 class Publish(NamedTuple):
-    """Let workers see a version: the first as a graph, later ones as changesets."""
+    """Let workers see a version: as a whole graph, or as a changeset on the version before."""
 
     version: int
     change: Dag | Changeset

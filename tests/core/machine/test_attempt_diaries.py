@@ -671,7 +671,7 @@ def test_recover_shows_versions_and_asks_those_who_have_not_voted() -> None:
     lab.vote("p2", "bob")
     recovered = lab.crash()
     published = [e for e in recovered if isinstance(e, ef.Publish)]
-    assert [(p.version, type(p.change).__name__) for p in published] == [(1, "Dag"), (2, "Changeset")]
+    assert [(p.version, type(p.change).__name__) for p in published] == [(1, "Dag"), (2, "Dag")]
     asked = [e for e in recovered if isinstance(e, ef.AskVote)]
     assert [(a.proposal, a.agent) for a in asked] == [("p2", "ada"), ("p2", "cy")]
     assert decide.recover(RunState()) == []

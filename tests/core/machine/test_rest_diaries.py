@@ -79,7 +79,8 @@ def test_workers_are_shown_all_versions_again():
     lab = rested()
     lab.effects.clear()
     lab.propose("p1", lab.change().add_node(spec("plot")))
-    assert {effect.version for effect in lab.effects if isinstance(effect, ef.Publish)} == {1, 2}
+    published = [effect for effect in lab.effects if isinstance(effect, ef.Publish)]
+    assert [(effect.version, type(effect.change).__name__) for effect in published] == [(1, "Dag"), (2, "Changeset")]
 
 
 def test_an_open_proposal_keeps_a_run_awake_and_a_refused_one_lets_it_rest():

@@ -65,15 +65,24 @@ def test_nothing_is_sent_until_a_worker_asks_and_then_what_it_needs(
     published: GraphVersions, metadata: Metadata
 ) -> None:
     assert metadata.written == []
-    asked(published, 2)
-    assert metadata.versions == ["1", "2"]
-    first, second = (loads(data) for _, data in metadata.written)
-    assert list(first.apply(second)) == ["n1", "n2"]
+    asked(published, 3)
+    assert metadata.versions == ["2", "3"]  # the worker may have the graph already
+    asked(published, 1)
+    second, third, first = (loads(data) for _, data in metadata.written)
+    assert list(first.apply(second).apply(third)) == ["n1", "n2", "n3"]
+
+
+def test_no_version_before_a_whole_graph_is_sent(published: GraphVersions, metadata: Metadata) -> None:
+    dag = hx.Dag.of(hx.NodeSpec("n4", int))
+    published.add("run", 4, dag)
+    published.add("run", 5, hx.Changeset.on(dag).add_node(hx.NodeSpec("n5", int)))
+    asked(published, 5, 4)
+    assert metadata.versions == ["5", "4"]
 
 
 def test_each_version_is_sent_once_also_to_many_who_ask_at_once(published: GraphVersions, metadata: Metadata) -> None:
     asked(published, 3, 1, 3, 2)
-    assert metadata.versions == ["1", "2", "3"]
+    assert sorted(metadata.versions) == ["1", "2", "3"]
 
 
 def test_what_did_not_arrive_is_sent_when_a_worker_asks_again(published: GraphVersions, metadata: Metadata) -> None:

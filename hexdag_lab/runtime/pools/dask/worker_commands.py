@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Coroutine, Sequence
+from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import Any
@@ -193,18 +193,20 @@ class GraphVersions:
         return 0
 
     def _graphs(self, run: str) -> list[Dag]:
-        return [change for change in self._changes.get(run, {}).values() if isinstance(change, Dag)]
+        """The first version of a run, or nothing if the run has ended."""
+        first = self._changes.get(run, {}).get(1)
+        return [first] if isinstance(first, Dag) else []
 
     def add(self, run: str, version: int, change: Dag | Changeset) -> None:
         """Make a version available to workers."""
         self._changes.setdefault(run, {})[version] = change
 
     async def show(self, run: str, version: int) -> None:
-        """Send a version, preceded by all versions that it builds on; or a notice that the run is over."""
+        """Send a version, preceded by the changesets that it builds on; or a notice that the run is over."""
         async with self._lock:
             changes, sent = self._changes.get(run, {}), self._sent.setdefault(run, set())
             with suppress(OSError):  # the worker will ask again
-                for number in sorted(number for number in changes if number <= version and number not in sent):
+                for number in sorted(_chain_to(version, changes) - sent):
                     data = await asyncio.to_thread(dumps, changes[number])
                     if run not in self._changes:  # the run has ended meanwhile, so nobody would remove this data
                         return
@@ -226,3 +228,13 @@ class GraphVersions:
     def clear(self) -> None:
         """Forgets which versions were sent, after the scheduler is gone."""
         self._sent.clear()
+
+
+def _chain_to(version: int, changes: Mapping[int, Dag | Changeset]) -> set[int]:
+    """Return a version and the changesets before it. The worker often has the whole graph that they begin with."""
+    if version not in changes:
+        return set()
+    first = version
+    while isinstance(changes[first], Changeset) and isinstance(changes.get(first - 1), Changeset):
+        first -= 1
+    return set(range(first, version + 1))
