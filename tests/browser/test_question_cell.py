@@ -40,6 +40,17 @@ def press(page, number, label):
     cell(page, number).get_by_role("button", name=label).click(timeout=120_000)
 
 
+def test_an_answer_is_on_the_present_data_only_until_a_cell_changes_its_variable(open_notebook, models):
+    page = open_notebook(models.first_cell('pool="inline"'), DATA, ASK_TOTAL, "sales.loc[0, 'units'] = 1")
+    live_view = cell(page, 2).locator(".hexdag-workbench")
+    run(page, 0, 1, 2)
+    live_view.get_by_text("on the present data").wait_for(timeout=120_000)
+
+    run(page, 3)
+    live_view.get_by_text("a cell has changed sales since").wait_for()
+    assert "on the present data" not in cell(page, 2).text_content()
+
+
 def test_a_note_is_typed_while_the_answer_arrives_and_the_file_keeps_the_latest(
     open_notebook, jupyterlab, pages, models, tmp_path
 ):

@@ -43,7 +43,7 @@ if TYPE_CHECKING:
 
 ADD_ANALYST = f'lab.add_agent(hx.LLMAgent("analyst", model="{EXAMPLE}", python=True))'
 
-Source = str | ValueRef | None
+InputSource = str | ValueRef | None
 """What a question's input comes from: a node or an input of the run, a stored value, or else the variable."""
 
 
@@ -61,7 +61,7 @@ def draft(
     """Return the question of a cell, or raise `Refused`. `names` are those in its brackets. This starts no run."""
     _check_name(shell, name, names, text)
     taker = _taker(connection, agent)
-    sources: dict[str, Source] = {given: _node_named(shell, connection, given) for given in names if given != DOTS}
+    sources: dict[str, InputSource] = {given: _node_named(shell, connection, given) for given in names if given != DOTS}
     order = list(sources)
     if DOTS in names:
         inherited = _inputs_above(shell, connection, name, sources)
@@ -77,14 +77,14 @@ def draft(
 
 
 def _inputs_above(
-    shell: InteractiveShell, connection: Connection, name: str, named: Mapping[str, Source]
-) -> dict[str, Source]:
+    shell: InteractiveShell, connection: Connection, name: str, named: Mapping[str, InputSource]
+) -> dict[str, InputSource]:
     """Return what three dots stand for: the inputs of the questions in the brackets, unless these name them too."""
     if (graph := live_graph_in(connection, shell)) is not None:
         graph.update()  # the cell before may have defined a task
     state = _state_of_run(shell, connection)
     asked = questions_in(shell).of_run(connection, state.run)
-    sources: dict[str, Source] = {}
+    sources: dict[str, InputSource] = {}
     has_question = False
     for given, node in named.items():
         if isinstance(node, str):
@@ -108,7 +108,7 @@ def _inputs_above(
     return sources
 
 
-def _inputs_of(state: RunState, asked: Mapping[str, AskedQuestion], node: str) -> dict[str, Source] | None:
+def _inputs_of(state: RunState, asked: Mapping[str, AskedQuestion], node: str) -> dict[str, InputSource] | None:
     """Return the inputs of a question or another task that computes, by name; None for any other node."""
     if node in asked:
         spec = asked[node].spec
@@ -121,7 +121,7 @@ def _inputs_of(state: RunState, asked: Mapping[str, AskedQuestion], node: str) -
     else:
         return None
     variables = {parameter: variable for variable, parameter in ESCAPED_INPUTS.items()}
-    inputs: dict[str, Source] = {variables.get(parameter, parameter): key for parameter, key in sources.items()}
+    inputs: dict[str, InputSource] = {variables.get(parameter, parameter): key for parameter, key in sources.items()}
     inputs |= {variable: stored.get(key) for variable, key in own_inputs(spec).items()}
     return {variable: inputs[variable] for variable in (*spec.input_order, *inputs) if variable in inputs}
 
@@ -138,7 +138,8 @@ def submit(question: Draft, graph: LiveGraph, run: AnsweringRun) -> None:
     copy = copied_answer(run._connection, NewQuestion(spec, inputs, state, graph.notebook))
     asked = AskedQuestion(spec, question.names, inputs, run, state.version, copy)
     pass_down(state, graph.questions, asked)
-    questions_in(graph.shell).add(asked)
+    keys = {name: key for name, key in own_inputs(spec).items() if isinstance(question.values[key], TakenValue)}
+    questions_in(graph.shell).add(asked, {name: inputs[key] for name, key in keys.items()})
     graph.update()
 
 

@@ -23,9 +23,10 @@ from hexdag_lab.lab.kernel import deleted_cells
 from hexdag_lab.lab.results import awaited_result
 
 from .definitions import DefinedNode
+from .taken_variables import TakenVariables
 
 if TYPE_CHECKING:
-    from IPython.core.interactiveshell import ExecutionInfo, InteractiveShell
+    from IPython.core.interactiveshell import ExecutionInfo, ExecutionResult, InteractiveShell
 
     from .copied_answers import CopiedAnswer
 
@@ -64,6 +65,7 @@ class AskedQuestion(Node[..., Any]):
         self._place = run._connection, run.id  # each cell compares this for all questions
         self._version = version  # of the run when it last got inputs, from its cell or from a question above
         self._copy = copy  # with which it joins the run
+        self._outdated_variables: tuple[str, ...] = ()  # those that a cell has changed since it took them
 
     @property
     def spec(self) -> NodeSpec:
@@ -119,6 +121,7 @@ class Questions:
         self._namespace = shell.user_ns
         self._asked: dict[str, tuple[AskedQuestion, str | None]] = {}  # by name, with the id of the cell
         self._renewed: set[str] = set()  # by the running cell
+        self._variables = TakenVariables(shell)
         self.running: str | None = None
 
     def cell_begins(self, cell_id: str | None, deleted: Iterable[str]) -> None:
@@ -127,18 +130,32 @@ class Questions:
         for cell in deleted:
             self._forget(cell)
 
-    def cell_ended(self, _: object) -> None:
+    def cell_ended(self, result: ExecutionResult | None) -> None:
         if self.running is not None:
             self._forget(self.running)
+        if result is not None and self._variables.note_cell(result.info.raw_cell or ""):
+            self._mark_outdated_variables(question for question, _ in self._asked.values())
+
+    def _mark_outdated_variables(self, questions: Iterable[AskedQuestion]) -> None:
+        for question in questions:
+            values = {variable: question._inputs[key] for variable, key in own_inputs(question.spec).items()}
+            question._outdated_variables = self._variables.outdated(values)
 
     def _forget(self, cell: str) -> None:
         self._asked = {name: pair for name, pair in self._asked.items() if pair[1] != cell or name in self._renewed}
 
-    def add(self, question: AskedQuestion) -> None:
-        """Note that the running cell asks a question, and put it in the variable of its name."""
+    def add(self, question: AskedQuestion, taken: Mapping[str, ValueRef]) -> None:
+        """Note that the running cell asks a question, and put it in the variable of its name.
+
+        `taken` has the values that the cell has read from variables, and not from a question above."""
+        is_asked_again = question.name in self._asked  # then it may have passed new values down
         self._asked = {**self._asked, question.name: (question, self.running)}
         self._renewed.add(question.name)
         self._namespace[question.name] = question
+        if self._variables.note_taken(taken) or is_asked_again:
+            self._mark_outdated_variables(other for other, _ in self._asked.values())
+        else:
+            self._mark_outdated_variables([question])
 
     def is_in_other_cell(self, name: str) -> bool:
         """Whether a cell besides the running one is known to ask a question of this name."""
@@ -162,6 +179,12 @@ _questions: WeakKeyDictionary[InteractiveShell, Questions] = WeakKeyDictionary()
 def questions_in(shell: InteractiveShell) -> Questions:
     """Return the questions of a notebook. From the first call on, they hear of each cell."""
     return _questions.setdefault(shell, Questions(shell))
+
+
+def outdated_variables(variables: Mapping[str, object], name: str) -> tuple[str, ...]:
+    """Return those of a notebook's variables that a cell has changed since the question `name` took them."""
+    question = variables.get(name)
+    return question._outdated_variables if isinstance(question, AskedQuestion) else ()
 
 
 def watch_cells(shell: InteractiveShell) -> None:

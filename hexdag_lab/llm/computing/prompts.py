@@ -91,7 +91,8 @@ def sent_back_text(answer: SentBack) -> str:
 
 def present_answer_text(answer: CodeAnswer, outcome: str, *, may_stay: bool) -> list[str]:
     """Return the parts of a prompt for an agent that is asked again. `outcome` is what its code gives now."""
-    parts = [f"You have answered this step before, with the words:\n{framed_whole(answer.words, 'you')}"]
+    words = framed_whole(answer.words, "you")
+    parts = [f"You have answered this step before, perhaps on other data, with the words:\n{words}"]
     if answer.source:
         parts.append(f"The present code:\n{framed_whole(answer.source, 'you')}\n{outcome}")
     else:

@@ -15,6 +15,7 @@ from .finding_data import NodeFinding
 
 MAX_NAMED = 3  #: nodes in a sentence
 HAS_EARLIER_ANSWER = "has an earlier answer"  #: the mark of its line
+ON_PRESENT_DATA = " · on the present data"
 
 
 class BeforeNote(NamedTuple):
@@ -46,7 +47,7 @@ def before_note(view: RunView, node: str) -> BeforeNote | None:
 def add_earlier_answer(finding: NodeFinding, earlier: NodeFinding, headline: str) -> None:
     """Put what a node had found into its present finding, without buttons, and without claims about the present."""
     earlier.update({"notes": [], "takes_notes": False, "is_checked": False, "cost": ""})
-    earlier["byline"] = [piece.replace(" · on the present data", "") for piece in earlier["byline"]]
+    earlier["byline"] = [piece.replace(ON_PRESENT_DATA, "") for piece in earlier["byline"]]
     if stale_words := earlier["stale_words"]:
         stale_words["note"] = ""
     for part in earlier["result"]:

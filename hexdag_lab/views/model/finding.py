@@ -11,7 +11,7 @@ from collections.abc import Sequence
 
 from hexdag_lab.core.base.safe_text import clean, safe, safe_line
 from hexdag_lab.core.base.secrets import masked_words
-from hexdag_lab.core.base.wording import spell_cost
+from hexdag_lab.core.base.wording import listed, spell_cost
 from hexdag_lab.core.dag.answer import NEW_WORDS, OFFERED_NOTES, REPAIR, steer_call
 from hexdag_lab.core.dag.code.display.exported_answers import question_of
 from hexdag_lab.core.dag.node import NodeSpec
@@ -37,7 +37,7 @@ from hexdag_lab.serialization.preview import parts_of
 from . import findings
 from .answer_card import answer_facts
 from .answer_output import WARNS, warning_remarks, with_figures
-from .before_note import HAS_EARLIER_ANSWER, add_earlier_answer, before_note
+from .before_note import HAS_EARLIER_ANSWER, ON_PRESENT_DATA, add_earlier_answer, before_note
 from .finding_data import (
     AnswerRevision,
     FindingLine,
@@ -119,6 +119,13 @@ def finding_of(view: RunView, node: str) -> NodeFinding:
     return finding
 
 
+def mark_outdated_variables(finding: NodeFinding, variables: Sequence[str]) -> None:
+    """Say in a question's cell that its answer is not on the present values of these variables."""
+    if variables:
+        change = f" · a cell has changed {listed(variables)} since"
+        finding["byline"] = [piece.replace(ON_PRESENT_DATA, change) for piece in finding["byline"]]
+
+
 def _present_finding(view: RunView, node: str) -> NodeFinding:
     state = view.state
     if (proposal := _open_answer(state, node)) is not None:
@@ -161,7 +168,7 @@ def _present_finding(view: RunView, node: str) -> NodeFinding:
     finding["byline"] = _byline(view, finding, answer.stale if answer else "")
     is_computed = spec.answer is not None and spec.answer_code and not spec.answer.reads_no_input and not rec.set_by
     if is_computed and rec.files is not None and not cause and not finding["stale_words"]:
-        finding["byline"][-1] += " · on the present data"
+        finding["byline"][-1] += ON_PRESENT_DATA
     if rec.files is not None and rec.files.ran_at:  # it has read the clock
         finding["byline"][-1] += time.strftime(" · ran on %Y-%m-%d at %H:%M:%S %Z", time.localtime(rec.files.ran_at))
     return finding
@@ -375,9 +382,7 @@ def _tried_result(view: RunView, proposal: Proposal) -> list[ResultPart]:
 
 def _stale_words(view: RunView, finding: NodeFinding, cause: str, approved: Proposal | None) -> StaleWords:
     node = finding["node"]
-    answer, result = view.dag.nodes[node].answer, view.state.nodes[node].result
-    is_same = answer is not None and result is not None and answer.result_digest == result.sha256
-    is_same = is_same and not has_other_figures(view.state, node)
+    is_same = _has_first_result(view, node) and not has_other_figures(view.state, node)
     earlier = [] if approved is None or is_same or finding["is_hidden"] else _tried_result(view, approved)
     change = compare_results(finding["result"], earlier).summary if earlier else ""
     if is_same and _has_run_again(view, node):
@@ -392,9 +397,14 @@ def _stale_words(view: RunView, finding: NodeFinding, cause: str, approved: Prop
 
 def _has_run_again(view: RunView, node: str) -> bool:
     """Whether the code of an answer with old words has run since them. An input may have changed without a run."""
-    answer, result = view.dag.nodes[node].answer, view.state.nodes[node].result
-    is_same = answer is not None and result is not None and answer.result_digest == result.sha256
-    return not is_same or not why_outdated(view.state, node, {})
+    return not _has_first_result(view, node) or not why_outdated(view.state, node, {})
+
+
+def _has_first_result(view: RunView, node: str) -> bool:
+    """Whether a node has the value for which its answer was written and reviewed."""
+    answer = view.dag.nodes[node].answer
+    result = view.state.nodes[node].result
+    return answer is not None and result is not None and answer.result_digest == result.sha256
 
 
 # -- who has checked it
@@ -469,7 +479,9 @@ def _byline(view: RunView, finding: NodeFinding, stale: str) -> list[str]:
         cause = " on new data" if stale == "earlier data" else ""
         source = version or origin.removeprefix(" in ")
         code = [f"approved code of {source}", "", ""] if approvers else ["code by ", agent, origin]
-        return [f"Ran again{cause}, without a model · {code[0]}", code[1], f"{code[2]} · {UNSEEN}"]
+        is_same = _has_first_result(view, finding["node"]) and not has_other_figures(view.state, finding["node"])
+        review = "nobody has reviewed it on this data" if is_same and approvers else UNSEEN
+        return [f"Ran again{cause}, without a model · {code[0]}", code[1], f"{code[2]} · {review}"]
     pieces = ["By ", agent]
     if approvers:
         pieces += [" · approved by ", *_names(approvers)]

@@ -13,7 +13,7 @@ from .finding_data import ResultPart, ResultTable
 from .table_cells import is_label_name, is_same_number
 
 Key = TypeVar("Key")
-Places = tuple[int, int]  #: of a column, in the later table and in the earlier one
+ColumnPair = tuple[int, int]  #: of a column, in the later table and in the earlier one
 
 _PERIOD = re.compile(r"(^|[ _])(quarter|month|week|weekday|day|hour)$", re.IGNORECASE)
 
@@ -113,7 +113,7 @@ def _has_row_numbers(table: ResultTable) -> bool:
     return is_unnamed and all(row[0].isdecimal() for row in table["rows"])
 
 
-def _label_columns(table: ResultTable, earlier: ResultTable, shared: list[Places]) -> list[Places]:
+def _label_columns(table: ResultTable, earlier: ResultTable, shared: list[ColumnPair]) -> list[ColumnPair]:
     """Return the columns that name a row: the index, or else the first labels that tell all rows apart.
 
     Without any, rows are paired by their place."""
@@ -165,10 +165,11 @@ def _table_clauses(counts: Counter[str]) -> list[str]:
 
 def _summary(counts: Counter[str]) -> str:
     clauses = []
-    for noun in ("chart", "text"):
-        if count := counts[f"{noun}s"]:
-            subject = f"the {noun}" if counts[f"all {noun}s"] == 1 else counted(count, noun)
-            clauses.append(f"{subject} {'is' if count == 1 else 'are'} new")
+    if count := counts["charts"]:
+        subject = "the chart" if counts["all charts"] == 1 else counted(count, "chart")
+        clauses.append(f"{subject} {'is' if count == 1 else 'are'} new")
+    if count := counts["texts"]:  # "the text is new" would seem to be about the answer's words
+        clauses.append(f"{counted(count, 'text')} in the result {'has' if count == 1 else 'have'} changed")
     text = _joined([*clauses, *_table_clauses(counts)]) or "what is shown of the result has not changed"
     return f"{text[0].upper()}{text[1:]}."
 

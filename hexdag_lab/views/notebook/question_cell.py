@@ -22,10 +22,11 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.run import SETTLED
 from hexdag_lab.lab import Run, waiting
 from hexdag_lab.lab.kernel import current_shell, in_kernel
+from hexdag_lab.lab.notebook.questions import outdated_variables
 from hexdag_lab.lab.run import file_comparer, reopener
 from hexdag_lab.runtime.publish.run_view import RunView
 from hexdag_lab.views.model.changed_findings import changed_findings
-from hexdag_lab.views.model.finding import finding_of
+from hexdag_lab.views.model.finding import finding_of, mark_outdated_variables
 from hexdag_lab.views.model.question_cell import why_not_asked
 from hexdag_lab.views.model.study_data import SavedPicture
 from hexdag_lab.views.render.finding import finding_html, finding_text
@@ -58,9 +59,9 @@ def show_question(run: Run, name: str) -> None:
     if is_headless:
         _await_answer(run, name)
 
-    cell = _QuestionCell(run.view, name)
+    cell = _QuestionCell(run.view, name, shell.user_ns)
     if not is_headless:
-        cell.show_view(run, request.get("content", {}).get("code", ""), shell.user_ns)
+        cell.show_view(run, request.get("content", {}).get("code", ""))
     cell.show_picture()
 
     follower = _followers.get(shell)
@@ -100,22 +101,26 @@ def _await_answer(run: Run, name: str) -> None:
 class _QuestionCell:
     """The outputs of one execution of a question's cell."""
 
-    def __init__(self, view: RunView, name: str) -> None:
+    def __init__(self, view: RunView, name: str, variables: dict[str, object]) -> None:
         self.name = name
+        self._variables = variables
+        self._outdated_variables: tuple[str, ...] = ()  # at the last update
         self._css_class = "hexdag-question"
         self._handle = DisplayHandle()
         self._widget: QuestionWidget | None = None
         self.is_at_rest = False  # whether its question had ended at the last update
         self._picture = self._draw(view)
 
-    def show_view(self, run: Run, source: str, variables: dict[str, object]) -> None:
+    def show_view(self, run: Run, source: str) -> None:
         try:
             from .question_widget import QuestionWidget
         except ImportError:  # there are no widgets, so the picture stays in sight
             return
         self._css_class += f"-{secrets.token_hex(4)}"  # its rule holds for all notebooks of a page
         self._picture["css_class"] = self._css_class
-        self._widget = QuestionWidget(run, self.name, source=source, variables=variables, picture=lambda: self._picture)
+        self._widget = QuestionWidget(
+            run, self.name, source=source, variables=self._variables, picture=lambda: self._picture
+        )
         view = {"version_major": 2, "version_minor": 0, "model_id": self._widget.model_id}
         publish_display_data({"text/plain": "", _WIDGET: view})
         self._picture = self._draw(run.view)
@@ -138,6 +143,9 @@ class _QuestionCell:
             self._widget.refresh()
         return self._picture != before
 
+    def misses_changed_variable(self) -> bool:
+        return self._outdated_variables != outdated_variables(self._variables, self.name)
+
     def close(self) -> None:
         if self._widget is not None:
             self._widget.close()
@@ -145,8 +153,10 @@ class _QuestionCell:
     def _draw(self, view: RunView) -> SavedPicture:
         text = why_not_asked(view.state, self.name)
         html = escape(text)
+        self._outdated_variables = outdated_variables(self._variables, self.name)
         if not text:
             finding = finding_of(view, self.name)
+            mark_outdated_variables(finding, self._outdated_variables)
             if finding["state"] == "working" and self._widget is not None:  # it has each step
                 finding["text"] = f"{finding['agent']} is at work"
             finding["cost"] = ""  # nbval compares the picture with that of another run
@@ -188,13 +198,14 @@ class _Follower:
         self._updates.stop()
         self._events.unregister("post_run_cell", self._after_cell)
 
-    def _update(self) -> None:
+    def _update(self, *, compares_variables: bool = False) -> None:
         with self._lock, suppress(HexdagError):  # the lab is closed, or the run deleted
             view = self._reopen().view
             changed = None if self._view is None else changed_findings(self._view, view)
             for cell in self._cells.values():
                 # Most cells of a notebook are at rest while one question is worked on.
                 is_due = changed is None or cell.name in changed or not cell.is_at_rest
+                is_due = is_due or (compares_variables and cell.misses_changed_variable())
                 if is_due and cell.update(view):
                     self._maybe_lost.add(cell)
             self._view = view
@@ -202,9 +213,11 @@ class _Follower:
     def _after_cell(self, _: object) -> None:
         """Send the latest pictures from within a cell, because nbclient drops what arrives between two."""
         if not self._is_headless:
+            if any(cell.misses_changed_variable() for cell in self._cells.values()):
+                self._updates.do(partial(self._update, compares_variables=True))
             return
         waiting.await_previews(self._feed)
-        self._update()
+        self._update(compares_variables=True)
         with self._lock:
             while self._maybe_lost:
                 self._maybe_lost.pop().send_picture()

@@ -9,9 +9,11 @@ from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.base.wording import counted
 from hexdag_lab.lab import Run
 from hexdag_lab.lab.kernel import NEEDS_IPYKERNEL_7, deaf_in_cells
+from hexdag_lab.lab.notebook.questions import outdated_variables
 from hexdag_lab.lab.notebook.taken_answers import take_answer
 from hexdag_lab.lab.run import allow_spending
 from hexdag_lab.views.model.decision import decision
+from hexdag_lab.views.model.finding import mark_outdated_variables
 from hexdag_lab.views.model.messages import DoneMessage, ShownParts, ToServer
 from hexdag_lab.views.model.question_cell import concerns, question_cell, why_not_asked
 from hexdag_lab.views.model.question_data import EditorCell, QuestionRequest, TakenCode
@@ -123,6 +125,7 @@ class QuestionPart(RequestsPart):
         if absence := why_not_asked(state, self._node):
             return {**parts, "question_cell": None, "notice": absence}
         cell = question_cell(view, self._node, viewer)
+        mark_outdated_variables(cell["finding"], outdated_variables(self._variables, self._node))
         if self._shows_tries:
             cell["tries"] = tries_of(view, self._node)
         # JupyterLab applies the kernel's updates of that output only in the page that has run the cell. Even the first

@@ -7,6 +7,7 @@ from IPython.core.error import UsageError
 
 from hexdag_lab.core.dag.asked import with_inputs_named
 from hexdag_lab.core.machine.answers import answers_above
+from hexdag_lab.lab.notebook.questions import outdated_variables
 from hexdag_lab.lab.notebook.taken_answers import take_answer
 from hexdag_lab.views.notebook.ask_magic import complete
 from tests.agents.computing.kit import COMPUTES
@@ -42,6 +43,25 @@ def test_three_dots_bring_the_value_of_an_answer_further_up_without_its_question
 
 
 # -- new data above
+
+
+@pytest.mark.parametrize(
+    ("cell", "outdated"),
+    [
+        ("sales = [10, 30]", ("sales",)),
+        ("sales[0] = 10", ("sales",)),
+        ("sales.append(4)", ("sales",)),
+        ("del sales", ("sales",)),
+        ("first = sales[0]", ()),
+        ("%time sorted(sales)", ()),
+    ],
+)
+def test_a_question_knows_that_a_cell_has_changed_its_variable(work, cell, outdated):
+    work.cells(TOTAL, DOTS, cell)
+    assert [outdated_variables(work.shell.user_ns, name) for name in ("total", "share")] == [outdated, outdated]
+
+    work.cells(*NEW_DATA)
+    assert [outdated_variables(work.shell.user_ns, name) for name in ("total", "share")] == [(), ()]
 
 
 @pytest.mark.parametrize("follow_up", [SHARE, DOTS])

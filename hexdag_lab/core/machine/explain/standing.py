@@ -241,7 +241,9 @@ def _revalidated(state: RunState, proposal: Proposal) -> str:
         return "would now discard more work than it says here; if approved, it needs a new vote"
     if since := _begun_since(proposal, made):
         return f"would now also discard the work of {first_few(since, 4)}"
-    return f"revalidated at v{state.version}: {_SAME}" if state.version != proposal.checked else ""
+    if state.version == proposal.checked or proposal.is_answer:  # other answers pass all the time
+        return ""
+    return f"revalidated at v{state.version}: {_SAME}"
 
 
 def present_plan(state: RunState, proposal: Proposal) -> Plan | Effect | None:
