@@ -9,7 +9,6 @@ import sys
 import warnings
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -43,9 +42,6 @@ STARTS = {
     "browser": "browser", "kernel": "kernel", "long_lived": "kernel", "notebooks": "kernel", "server_url": "server",
     "shell": "process", "start": "process",
 }  # fmt: skip
-#: each test in tests/released starts Python; these programs are in `make test`, and the others are slow
-RELEASED = Path(__file__).with_name("released")
-QUICK_RELEASED = {"c121443-first_run", "c121443-proposals", "76faa2cc-maps"}
 
 
 def pytest_collection() -> None:
@@ -68,8 +64,6 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
         for fixture in STARTS.keys() & set(getattr(item, "fixturenames", ())):
             item.add_marker(STARTS[fixture])
         if item.get_closest_marker("browser") and not item.get_closest_marker("smoke"):
-            item.add_marker("slow")
-        if item.path.parent == RELEASED and item.name.partition("[")[2].removesuffix("]") not in QUICK_RELEASED:
             item.add_marker("slow")
 
 
