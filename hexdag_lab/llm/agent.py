@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import warnings
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from difflib import get_close_matches
 from fnmatch import fnmatchcase
 from typing import Any, Literal, get_args
 
 from hexdag_lab.agent_tools.model_experimenter import Experiments
-from hexdag_lab.agents.agent import Agent, node_names
+from hexdag_lab.agents.agent import Agent, AgentCallbacks, node_names
 from hexdag_lab.agents.model_config import (
     ANSWER,
     LONG_ANSWER,
@@ -36,7 +36,7 @@ from hexdag_lab.core.machine.events import UNHOOKED, AnyEvent
 from hexdag_lab.core.machine.execution.holds import is_about_nodes
 from hexdag_lab.core.runs.computation import TRY_NAMES
 from hexdag_lab.core.runs.sandbox import Sandbox
-from hexdag_lab.core.votes.agent import Role
+from hexdag_lab.core.votes.agent import Caps, Role, RoleName
 from hexdag_lab.lab import Run
 
 from .asking import GRACE
@@ -67,9 +67,11 @@ _DEFAULT_TEMPERATURE = _DefaultTemperature(0)
 
 
 @with_advice_on_options
-@dataclass(slots=True, eq=False)
+@dataclass(slots=True, eq=False, kw_only=True)
 class LLMAgent(Agent):
-    """An agent with a language model. It also takes the arguments of `Agent`, and needs the extra `llm`.
+    """An agent with a language model. It needs the extra `llm`.
+
+    Only its name and its model go by position. It also takes the arguments of `Agent`, as keywords.
 
     In a study that names it, it writes and tries code with the tools of an invited assistant.
 
@@ -151,10 +153,23 @@ class LLMAgent(Agent):
             nodes on workers that may have the key, a missing key or package is a warning.
 
     Example:
-        >>> lab.add_agent(hx.LLMAgent("reviewer", model="openai:…", trust=0.6, goal="a low error at low cost"))
+        >>> lab.add_agent(hx.LLMAgent("reviewer", "openai:…", trust=0.6, goal="a low error at low cost"))
     """
 
-    model: str = ""
+    model: str = field(default="", kw_only=False)
+    # `Agent` takes these by position too. Repeating them makes them keywords, and so the model comes second.
+    role: RoleName | Role = "orchestrator"
+    trust: float = 0.5
+    family: str = ""
+    capabilities: Iterable[str] = frozenset()
+    vote: Callable[..., Any] | None = None
+    on_event: Callable[..., Any] | None = None
+    public_key: str | None = None
+    caps: Caps | None = None
+    run: Callable[..., Any] | None = None
+    seconds: float | None = None
+    bench: AgentCallbacks | None = field(default=None, repr=False)
+
     url: str | None = None
     key: str | None = None
     fallback: str | Endpoint | None = None
@@ -174,13 +189,13 @@ class LLMAgent(Agent):
     temperature: float | None = _DEFAULT_TEMPERATURE
     record: str | None = None
     rehearse: str | None = None
-    watches: Any = field(default=(), kw_only=True)
-    tools: Any = field(default=(), kw_only=True)
-    calls: int = field(default=25, kw_only=True)
-    instructions: str = field(default="", kw_only=True)
-    settings: Mapping[str, Any] | None = field(default=None, kw_only=True, repr=False)  # a header may have a key
-    python: bool = field(default=False, kw_only=True)
-    sandbox: Sandbox | bool = field(default=True, kw_only=True)
+    watches: Any = ()
+    tools: Any = ()
+    calls: int = 25
+    instructions: str = ""
+    settings: Mapping[str, Any] | None = field(default=None, repr=False)  # a header may have a key
+    python: bool = False
+    sandbox: Sandbox | bool = True
     catalogued: bool = field(default=True, init=False)
     mind: Mind = field(init=False, repr=False)
 
@@ -207,9 +222,6 @@ class LLMAgent(Agent):
         super(LLMAgent, self).__post_init__()  # `dataclass(slots=True)` replaces the class, so name it
 
     def _check_options(self) -> None:
-        if not self.model and self.role not in (*Role,):
-            text = f"{self.id}: the second argument is the role, and not the model"
-            raise SchemaError(f"{text}; write hx.LLMAgent({self.id!r}, model={self.role!r})")
         if self.may not in ("add", "edit"):
             raise SchemaError(f"{self.id}: may must be 'add' or 'edit', not {self.may!r}")
         instructions: object = self.instructions  # it is checked here

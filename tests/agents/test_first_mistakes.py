@@ -32,7 +32,7 @@ def test_that_advice_leaves_the_signature_copies_and_subclasses_as_they_are():
             hx.LLMAgent.__init__(self, name, model="qwen", url=URL, answer_tokens=max_tokens)
 
     assert Short("critic", max_tokens=500).answer_tokens == 500
-    assert list(inspect.signature(hx.LLMAgent).parameters)[:2] == ["id", "role"]
+    assert list(inspect.signature(hx.LLMAgent).parameters)[:2] == ["id", "model"]
     assert pickle.loads(pickle.dumps(hx.LLMAgent("critic", model="qwen", url=URL))).model == "qwen"
 
 

@@ -1,6 +1,7 @@
 """The error of a model has the provider's reason without keys, and advice that works."""
 
 import re
+from dataclasses import fields
 
 import pytest
 
@@ -97,9 +98,16 @@ def test_a_name_in_a_wrong_form_gets_advice_that_works(name, advice):
         assert hx.LLMAgent("critic", model=advice).model == advice
 
 
-def test_a_model_in_the_place_of_the_role_gets_the_call_to_write():
-    with pytest.raises(hx.SchemaError, match=re.escape(f"write hx.LLMAgent('critic', model={GPT!r})")):
-        hx.LLMAgent("critic", GPT)
+def test_only_the_name_and_the_model_go_by_position():
+    url = "http://127.0.0.1:9/v1"
+    assert hx.LLMAgent("critic", "qwen", url=url, role="executor").model == "qwen"
+    with pytest.raises(TypeError, match="positional"):
+        hx.LLMAgent("critic", "qwen", "executor", url=url)
+
+
+def test_the_options_of_any_agent_have_the_same_defaults_with_a_model():
+    defaults = {option.name: option.default for option in fields(hx.LLMAgent)}
+    assert [option.name for option in fields(hx.Agent) if option.default != defaults[option.name]] == ["catalogued"]
 
 
 @pytest.mark.parametrize("option", ["model", "fallback"])
