@@ -254,9 +254,6 @@ class ListedBlob(NamedTuple):
     at: float
 
 
-Listed = ListedBlob  # its released name
-
-
 @runtime_checkable
 class Blobs(Protocol):
     """Large values by content. Their keys are SHA-256 hashes in hexadecimal."""

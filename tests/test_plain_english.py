@@ -15,14 +15,14 @@ PRONOUN = re.compile(
     r"|(?:She|Hers?|Herself)(?![a-z])"
     r"|(?<![A-Za-z])(?:SHE|HERS?|HERSELF)(?![A-Za-z])"
 )
-#: What was released or stored has to stay: aliases, and one value of `Deal.pairs`.
-FORMER_NAME = re.compile(r'# its name until \d|pairs.*"hers"')
+#: What was stored has to stay: one value of `Deal.pairs`.
+STORED_VALUE = re.compile(r'pairs.*"hers"')
 
 
 def lines_with_pronouns(text: str) -> list[str]:
     # The pattern is too slow for every line of the package.
     suspects = (line for line in text.splitlines() if "her" in line.lower() or "she" in line.lower())
-    return [line.strip() for line in suspects if PRONOUN.search(line) and not FORMER_NAME.search(line)]
+    return [line.strip() for line in suspects if PRONOUN.search(line) and not STORED_VALUE.search(line)]
 
 
 def test_no_name_or_text_calls_the_user_she() -> None:
@@ -40,6 +40,6 @@ def test_a_pronoun_is_found_in_texts_and_in_names(line: str) -> None:
     assert lines_with_pronouns(line) == [line]
 
 
-@pytest.mark.parametrize("line", ["other", "Here", "SHELL", "MAX_OTHERS", "hers = originals  # its name until 0.8"])
-def test_longer_words_and_former_names_pass(line: str) -> None:
+@pytest.mark.parametrize("line", ["other", "Here", "SHELL", "MAX_OTHERS", 'pairs == "hers"'])
+def test_longer_words_and_stored_values_pass(line: str) -> None:
     assert lines_with_pronouns(line) == []

@@ -14,7 +14,6 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.agents import hosts
 from hexdag_lab.core.dag.node import _OPTIONS, DEFAULTS
-from hexdag_lab.core.machine import events
 from hexdag_lab.core.votes.agent import Role, RoleName
 from hexdag_lab.core.votes.policies.presets import PRESETS, Preset
 from hexdag_lab.runtime.publish.run_view import RunView
@@ -128,17 +127,12 @@ def test_a_run_declares_all_that_its_snapshot_has():
     assert not any(hasattr(kind, "__getattr__") for kind in (hx.Lab, hx.Run, hx.ProposalHandle))
 
 
-def test_plumbing_and_old_names_work_and_are_not_offered():
+def test_plumbing_is_not_offered():
     with hx.Lab(pool="inline", store="memory://") as lab:
         run = lab.start(hx.Dag.of(hx.NodeSpec("one", lambda: 1)))
-        for value, names in (
-            (lab, "command feed in_store shipping client doors attached fork"),
-            (run, "feed proposed"),
-        ):
-            assert all(hasattr(value, name) and name not in dir(value) for name in names.split())
+        assert all(hasattr(run, name) and name not in dir(run) for name in ("feed", "proposed"))
         assert {"start", "owner", "policy", "catalog"} <= set(dir(lab))
         assert {"id", "status", "wait"} <= set(dir(run))
-        assert isinstance(lab.feed(run.id).events[0], events.RunStarted)
 
 
 @pytest.mark.slow

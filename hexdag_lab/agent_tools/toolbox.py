@@ -321,7 +321,7 @@ class Toolbox:
             now = outcome_of(state, state.proposals[proposal], self.agent)
             return now.done or not read.issuperset(now.requests)
 
-        found: Future[Any] = self.lab.feed(run_of(proposal)).until(has_news)
+        found: Future[Any] = connection_of(self.lab).feed(run_of(proposal)).until(has_news)
         return found
 
     def inbox(self) -> dict[str, Any]:

@@ -296,6 +296,3 @@ def name_of(who: Any) -> str:
     if isinstance(who, str) and who:
         return who
     raise TypeError(f"expected an agent or its name, not {who!r}")
-
-
-Bench = AgentCallbacks  # its name until 0.8

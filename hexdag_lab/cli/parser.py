@@ -20,7 +20,6 @@ from hexdag_lab.lab.nearby_labs import folders_with_other_labs
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.support.typed_values import json_or_text
 
-from .abbreviations import StableParser
 from .output import screen as screen
 from .overview import DESCRIPTION, USAGE, overview
 
@@ -41,12 +40,15 @@ def version(text: str) -> int:
     return int(text.removeprefix("v"))
 
 
-class CommandParser(StableParser):
+class CommandParser(argparse.ArgumentParser):
     """The parser of one command. `complete` adds arguments that are slow to find, once the command is chosen.
 
     A command with a default for `script_args` gets there what follows `--`."""
 
     complete: Callable[[argparse.ArgumentParser], None] | None = None
+
+    def __init__(self, **options: Any) -> None:
+        super().__init__(allow_abbrev=False, **options)  # a new flag would change the meaning of a prefix
 
     def parse_known_args(self, args: Any = None, namespace: Any = None) -> Any:
         complete, self.complete = self.complete, None
@@ -67,11 +69,11 @@ class CommandParser(StableParser):
         return super().format_help()
 
 
-class MainParser(StableParser):
+class MainParser(argparse.ArgumentParser):
     """The parser of `hexdag-lab` itself, whose help groups the commands by task."""
 
     def __init__(self) -> None:
-        super().__init__(prog="hexdag-lab", usage=USAGE, description=DESCRIPTION)
+        super().__init__(prog="hexdag-lab", usage=USAGE, description=DESCRIPTION, allow_abbrev=False)
         self.summaries: dict[str, str] = {}
         self._lists_all = False
 

@@ -98,7 +98,7 @@ def keep_app_globals() -> None:
     document.on_session_destroyed(forget)
 
 
-# -- Hides plumbing and old names from completion. They keep working.
+# -- Hides plumbing from completion.
 # A member is marked by `:meta private:` in its docstring, which also keeps it out of the manual.
 
 

@@ -6,7 +6,7 @@ import asyncio
 import sys
 import time
 import warnings
-from collections.abc import Callable, Coroutine, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import nullcontext, suppress
 from functools import partial, wraps
 from os import PathLike
@@ -39,7 +39,7 @@ from hexdag_lab.core.runs.region import Region
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.runs.worker import Worker
 from hexdag_lab.core.studies.terms import is_study, parent_of
-from hexdag_lab.core.votes.agent import EXECUTOR, Caps, RoleName, Seat
+from hexdag_lab.core.votes.agent import EXECUTOR, Caps, RoleName
 from hexdag_lab.core.votes.ballot import ChoiceLike
 from hexdag_lab.core.votes.credit import ToolCredit
 from hexdag_lab.core.votes.policies.presets import Preset, policy_of, tool_policy_of
@@ -48,13 +48,9 @@ from hexdag_lab.core.votes.trust import Standing
 from hexdag_lab.ports import Blobs, Durability, Pool, Store
 from hexdag_lab.runtime.agents import notifier
 from hexdag_lab.runtime.agents import webhook as webhooks
-from hexdag_lab.runtime.artifacts.shipping import Shipping
-from hexdag_lab.runtime.journal.agent_keys import Keys
 from hexdag_lab.runtime.journal.journal import drafts_of
-from hexdag_lab.runtime.leader.store_retry import Asked
 from hexdag_lab.runtime.pools import checked_count, checked_regions
 from hexdag_lab.runtime.process_ids import check_system
-from hexdag_lab.runtime.publish.feed import Feed
 from hexdag_lab.runtime.stores import checked_store
 from hexdag_lab.runtime.stream_encoding import tolerate_any_text
 from hexdag_lab.serialization import case_keys
@@ -66,9 +62,8 @@ from . import question as question_api
 from . import queue as queue_api
 from .agents.invitation import Invitation, command_of, invite, seat_guests
 from .agents.replaced import warn_of_old_attempts
-from .agents.seats import seated, seats_of
+from .agents.seats import seated
 from .connection import followed_by, registry
-from .connection.client import LabClient
 from .connection.connect import LeaderOptions
 from .connection.connection import Connection
 from .connection.launch import Launch
@@ -976,12 +971,11 @@ class Lab:
 
     def notify(
         self,
-        where: webhooks.Webhook | str | None = None,
+        where: webhooks.Webhook | str,
         *,
         to: Agent | str | None = None,
         about: Iterable[NoticeName] | None = None,
         link: str = "",
-        webhook: webhooks.Webhook | None = None,
     ) -> notifier.Notifier:
         """Notify people when a run needs them, again before the deadline, and when a run ends.
 
@@ -993,7 +987,6 @@ class Lab:
             to: Send only the notices for this person.
             about: The kinds of notices. Defaults to all, and for a `Webhook` to "needed" and "reminder".
             link: The address of a dashboard. A message links to the card there; opening it decides nothing.
-            webhook: Another name for `where`.
 
         Returns:
             The notifier, which counts `sent`, `failed` and `lost`, and has the last `trouble`.
@@ -1002,10 +995,7 @@ class Lab:
             >>> lab.notify("mailto://localhost?to=marie@example.org", to="marie")
         """
         self._connection.check_open()
-        target = webhook if where is None else where
-        if target is None or (where is not None and webhook is not None):
-            raise TypeError('notify takes one address or Webhook, as in lab.notify("slack://…")')
-        return self._notifiers.to(target, None if to is None else name_of(to), about, link)
+        return self._notifiers.to(where, None if to is None else name_of(to), about, link)
 
     def _watched(self) -> list[RunState]:
         """Return the current states of the runs that people get notices about."""
@@ -1155,61 +1145,6 @@ class Lab:
     def __repr__(self) -> str:
         role = "closed" if not self._connection.open else "leads" if self.leads else "watches"
         return f"<Lab of {self.owner}, {role} {self._store_key or 'a store in memory'}>"
-
-    # -- released plumbing and old names, hidden from completion and the manual
-
-    @property
-    def client(self) -> LabClient:
-        """:meta private:"""
-        return self._connection.client
-
-    doors = client
-
-    @property
-    def shipping(self) -> Shipping:
-        """:meta private:"""
-        return self._connection.shipping
-
-    @property
-    def keys(self) -> Keys:
-        """:meta private:"""
-        return self._connection.keys
-
-    def attached(self, run_id: str) -> Run:
-        """:meta private:"""
-        return self.open_run(run_id)
-
-    def command(self, run: str, message: ms.Message) -> Any:
-        """:meta private:"""
-        return self._connection.command(run, message)
-
-    def feed(self, run: str) -> Feed:
-        """:meta private:"""
-        return self._connection.feed(run)
-
-    def fork(self, state: RunState, run_id: str | None = None) -> Run:
-        """:meta private:"""
-        return Run(self._connection, runs.fork(self._connection, state, run_id))
-
-    def going_on(self) -> tuple[str, ...]:
-        """:meta private:"""
-        return self._connection.held.active()
-
-    def unfinished(self) -> tuple[str, ...]:
-        """:meta private:"""
-        return self._connection.held.unfinished()
-
-    def in_store(self, work: Callable[[Store], Coroutine[Any, Any, T]]) -> T:
-        """:meta private:"""
-        return self._connection.in_store(work)
-
-    def in_store_apart(self, work: Callable[[Asked], Coroutine[Any, Any, None]]) -> None:
-        """:meta private:"""
-        self._connection.in_store_apart(work)
-
-    def seats(self) -> tuple[Seat, ...]:
-        """:meta private:"""
-        return seats_of(self._connection)
 
 
 def open_labs() -> list[Lab]:

@@ -10,46 +10,6 @@ Begin with `agent`. Then `voting`, `proposing` and `working` each have one of it
 requests themselves are sent by `hexdag_lab.agents.model_client`, which studies use too.
 """
 
-# In 0.10 this was one module. Stored agents and users' programs still look for these names here.
 from .agent import LLMAgent
-from .asking import GRACE, RULES
-from .proposing.drafting import MAX_OPERATIONS_IN_PLAN
-from .proposing.occasions import Proposes, Replies
-from .proposing.prompts import (
-    HOW_TO_ADD,
-    HOW_TO_EDIT,
-    HOW_TO_OVERRIDE,
-    HOW_TO_PROMPT,
-    HOW_TO_REPLAN,
-    PLAN,
-    PROPOSE,
-    SUGGEST,
-)
-from .reading import preview_function as _previews
-from .voting import THREAD_TOKENS, VOTE, VOTE_ON_CALL, Votes
-from .working.runs import RUN, Runs, Works
 
-__all__ = [
-    "GRACE",
-    "HOW_TO_ADD",
-    "HOW_TO_EDIT",
-    "HOW_TO_OVERRIDE",
-    "HOW_TO_PROMPT",
-    "HOW_TO_REPLAN",
-    "MAX_OPERATIONS_IN_PLAN",
-    "PLAN",
-    "PROPOSE",
-    "RULES",
-    "RUN",
-    "SUGGEST",
-    "THREAD_TOKENS",
-    "VOTE",
-    "VOTE_ON_CALL",
-    "LLMAgent",
-    "Proposes",
-    "Replies",
-    "Runs",
-    "Votes",
-    "Works",
-    "_previews",
-]
+__all__ = ["LLMAgent"]

@@ -280,6 +280,3 @@ def _run_job(scope: _Scope, fn: Callable[..., T], /, *args: Any, **kwargs: Any) 
             return fn(*args, **kwargs)
     finally:
         _of_threads.pop(thread, None)
-
-
-CallTicket = CallHandle  # its name until 0.8

@@ -889,6 +889,3 @@ def has_safe_points(fn: Callable[..., Any]) -> bool:
     code = getattr(fn, "__code__", None)
     generates = inspect.isgeneratorfunction(fn) or inspect.isasyncgenfunction(fn)
     return generates or "checkpoint" in getattr(code, "co_names", ())
-
-
-Loaded = LoadedCode  # its name until 0.8

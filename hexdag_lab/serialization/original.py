@@ -150,6 +150,3 @@ def _references(buffer: PickleBuffer) -> float:
         most, array = max(most, sys.getrefcount(array)), array.base
     own = array is None or isinstance(array, Block)  # other memory, such as that of a file, may be modified
     return most if most and own else inf
-
-
-Handle = UncopiedValue  # its name until 0.8

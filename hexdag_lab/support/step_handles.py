@@ -228,8 +228,3 @@ class StepHandle(AnyStepHandle):
     @property
     def is_decided(self) -> bool:
         return self.decision.done() and not self.decision.cancelled()
-
-
-Ticket = AnyStepHandle  # its name until 0.8
-StepTicket = StepHandle  # its name until 0.8
-Activity = StepTracker  # its name until 0.8

@@ -452,6 +452,3 @@ class SimLeases:
             return []
         self._told[key] = holder
         return [ms.LeaseBusy(now, node, seq, holder)]
-
-
-Broken = SimulationFailure  # its name until 0.8

@@ -13,7 +13,7 @@ from hexdag_lab.core.base.lazy_modules import load_on_use
 from hexdag_lab.model_calls.recorder import speaker
 
 from .context import Note, RunContext, context
-from .execute import AttemptOutcome, execute
+from .execute import execute
 from .question_node import question
 
 if TYPE_CHECKING:
@@ -22,6 +22,5 @@ if TYPE_CHECKING:
 
 load_on_use(__name__, Rejected=".steps.bound_call", tool=".steps.tool")
 
-Outcome = AttemptOutcome  # its released name
 
-__all__ = ["Note", "Outcome", "Rejected", "RunContext", "context", "execute", "question", "speaker", "tool"]
+__all__ = ["Note", "Rejected", "RunContext", "context", "execute", "question", "speaker", "tool"]

@@ -705,7 +705,3 @@ class EarlierCalls:
     def proposal_id(self, key: str | int) -> str:
         """The id of the node's proposal with this key or number."""
         return f"{self._task.run}/{self._task.node}-{key}"
-
-
-Say = SendMessage  # its name until 0.8
-Suspend = AttemptSuspended  # its name until 0.8

@@ -742,6 +742,3 @@ def _store_checkpoint(state: Any, services: WorkerServices) -> ValueRef:
     """The saved state of a node; a large one goes to the blob store."""
     saved = values.encode(state)
     return stored.as_blob(saved, services.keep) if saved.size > values.INLINE and services.keep is not None else saved
-
-
-Services = WorkerServices  # its name until 0.8

@@ -171,6 +171,3 @@ async def _exhaust_async(generator: AsyncGenerator[Any, Any], yielded: _Yielded)
         async for item in generator:
             yielded.add(item)
     return yielded.result
-
-
-Displaced = AttemptMoved  # its name until 0.8

@@ -67,5 +67,3 @@ class WorkerServices(NamedTuple):
 
 #: Those of the running attempt, if its node computes. It starts sandboxes with them.
 current_services: ContextVar[WorkerServices] = ContextVar("hexdag_lab_services")
-
-Services = WorkerServices  # its name until 0.8

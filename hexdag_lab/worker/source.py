@@ -22,7 +22,7 @@ from typing import Any, NamedTuple
 
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.base.safe_text import python_lines
-from hexdag_lab.core.dag.code.proposed_text.parsing import ENTRY, TextParam  # earlier releases define TextParam here
+from hexdag_lab.core.dag.code.proposed_text.parsing import ENTRY, TextParam
 from hexdag_lab.core.dag.code.source.definitions import Definition
 from hexdag_lab.core.dag.node import TEXT_PARAMS
 from hexdag_lab.pickling.pickler import Classes, mark_as_copy

@@ -75,7 +75,7 @@ def test_an_agent_reads_tries_and_finishes_and_a_fresh_one_knows_what_was_tried(
     assert "may run code in place of" in fresh("proposal", proposal=study.opening.id)["terms"]
     assert "`finish_study`" in fresh("experiment", **slope(4))["problems"][0]
 
-    improved(lab.attached("fit"), agents=["claude"])
+    improved(lab.open_run("fit"), agents=["claude"])
     assert "Holdout final" not in fresh("proposal", proposal="fit/s1")["evidence"]
 
 

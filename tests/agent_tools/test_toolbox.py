@@ -93,7 +93,7 @@ def test_an_answer_stays_within_its_tokens(scout):
 
 
 def test_a_failed_node_is_mended_and_only_it_and_what_is_below_run(failed_lab, scout):
-    run = failed_lab.attached("run-1")
+    run = failed_lab.open_run("run-1")
     wrong = scout.propose_code("fit", "def fit(data): return 1", "try this")
     assert "has no parameter 'load'" in wrong["problems"][0]
     made = scout.propose_code("fit", MENDED, "leave out what is missing")
@@ -132,7 +132,7 @@ def test_it_is_not_done_before_its_nodes_are_whoever_reads_the_journal(failed_la
     """Another process sees each event by itself, also the approval before the version that comes of it."""
     made = scout.propose_code("fit", MENDED, "leave out what is missing")
     approved(failed_lab, made)
-    run = failed_lab.attached("run-1")
+    run = failed_lab.open_run("run-1")
     run.wait(30)
     seen = [s for s in accumulate(run.events(), evolve, initial=RunState()) if made["proposal"] in s.proposals]
     done = [outcome_of(state, state.proposals[made["proposal"]]) for state in seen]
@@ -149,7 +149,7 @@ def test_the_news_of_a_proposal_come_once_for_each_step(failed_lab, scout):
 
 
 def test_all_else_is_proposed_as_well(failed_lab, scout):
-    run = failed_lab.attached("run-1")
+    run = failed_lab.open_run("run-1")
     assert scout.retry("once more")["accepted"]
     assert scout.set_params("fit", {"power": 1}, "linear")["accepted"]
     assert "no parameter 'pwer'" in scout.set_params("fit", {"pwer": 1}, "linear")["problems"][0]

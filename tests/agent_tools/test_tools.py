@@ -107,7 +107,7 @@ def test_pages_lose_nothing_and_close_their_frames(tokens):
 
 @pytest.mark.slow
 def test_every_reading_tool_keeps_to_its_tokens(fitted_lab, scout):
-    run = fitted_lab.attached("r")
+    run = fitted_lab.open_run("r")
     code = {f"extra_{n}": f"def extra_{n}(load):\n    return {{'score': {n}}}\n" for n in range(12)}
     run.edit(code=code).wait(30)
     run.wait(30)
@@ -140,16 +140,16 @@ def test_one_proposal_changes_adds_and_removes_and_a_reverted_idea_can_come_agai
     }
     for _ in range(2):
         approved(fitted_lab, scout, scout("edit", reason="all at once", **idea))
-        assert fitted_lab.attached("r").wait(30).keys() == {"load", "fit", "other"}
+        assert fitted_lab.open_run("r").wait(30).keys() == {"load", "fit", "other"}
         approved(fitted_lab, scout, scout("revert", to=2, reason="back"))
     approved(fitted_lab, scout, scout("propose", reason="it lost", steps=[{"do": "remove_node", "name": "trial"}]))
-    assert "trial" not in fitted_lab.attached("r").dag
+    assert "trial" not in fitted_lab.open_run("r").dag
 
 
 def test_code_for_a_node_that_another_has_changed_since_it_was_read_is_a_conflict(fitted_lab, scout):
     mine = {"node": "fit", "source": "def fit(load, depth=2):\n    return {'error': 1}\n", "reason": "less"}
     scout("source", node="fit")
-    fitted_lab.attached("r").set_params("fit", {"depth": 3}).wait(30)
+    fitted_lab.open_run("r").set_params("fit", {"depth": 3}).wait(30)
     assert "read the current code with `source`" in scout("propose_code", **mine)["problems"][0]
     scout("source")
     assert scout("propose_code", **mine)["accepted"]
@@ -157,7 +157,7 @@ def test_code_for_a_node_that_another_has_changed_since_it_was_read_is_a_conflic
 
 def test_a_text_that_also_defines_a_node_which_has_changed_since_it_was_read_is_a_conflict(fitted_lab, scout):
     scout("source")
-    fitted_lab.attached("r").set_params("fit", {"depth": 3}).wait(30)
+    fitted_lab.open_run("r").set_params("fit", {"depth": 3}).wait(30)
     both = f"{TRIAL}\ndef fit(load, depth=2):\n    return {{'error': 1}}\n"
     for made in (
         scout("propose_code", node="trial", source=both, reason="x"),

@@ -25,6 +25,7 @@ from hexdag_lab.core.runs.agent_calls import CallOutcome
 from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.core.votes.ballot import Choice
 from hexdag_lab.core.votes.policies.weights import Majority
+from hexdag_lab.llm.voting import Votes
 from hexdag_lab.worker.source import SourceText
 from tests.core.machine.diary import Diary, spec
 
@@ -173,7 +174,7 @@ def trial(ask: Callable[[Mind, ModelQuestion], Any], text: str, vector: str, cha
         return ask(mind, question)
 
     run = _Run(lab.state, lambda node: text if vector == "result" else 3)
-    votes, before = llm.Votes(MIND), llm.asking.ask_model
+    votes, before = Votes(MIND), llm.asking.ask_model
     llm.asking.ask_model = asking
     try:
         ballot = asyncio.run(votes(_Context("bot", run, proposal)))

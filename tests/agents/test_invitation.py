@@ -14,6 +14,8 @@ import hexdag_lab as hx
 from hexdag_lab.agent_tools.toolbox import Toolbox
 from hexdag_lab.core.votes.trust import SAME_MODEL, STRANGERS, expected
 from hexdag_lab.lab.agents.invitation import Guest
+from hexdag_lab.lab.agents.seats import seats_of
+from hexdag_lab.lab.lab import connection_of
 from tests import servers
 from tests.agents.mcp_client import Client
 from tests.cli.conftest import Shell
@@ -139,7 +141,7 @@ def test_agents_of_one_maker_are_one_family_whose_votes_count_about_once(tmp_pat
     with opened(tmp_path) as lab:
         for name in ("claude", "claude-code", "codex"):
             lab.invite(name, None, role="orchestrator")
-        family = {seat.id: seat.family for seat in lab.seats()}
+        family = {seat.id: seat.family for seat in seats_of(connection_of(lab))}
         assert expected(family["claude"], family["claude-code"]) == SAME_MODEL
         assert expected(family["claude"], family["codex"]) == STRANGERS
 

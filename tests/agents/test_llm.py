@@ -520,12 +520,12 @@ def test_it_runs_a_node_by_its_docstring_its_inputs_and_its_model(room: Room, se
 
 
 def test_a_hidden_result_is_hidden_from_models_too():
-    from hexdag_lab.llm import _previews
+    from hexdag_lab.llm.reading import preview_function
 
     with hx.Lab(pool="inline", store="memory://") as lab:
         run = lab.start(
             hx.Dag.of(hx.NodeSpec("secret", lambda: "s3cret", preview=False), hx.NodeSpec("open", lambda: 7))
         )
         run.wait(20)
-        preview = _previews(run.view)
+        preview = preview_function(run.view)
         assert (preview("secret"), preview("open")) == (None, "7")

@@ -7,6 +7,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.core.dag.tasks import MAX_TASK, task_name, task_of
 from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.testing.endpoint import ToolCall, in_turn
 from tests.agents.conftest import NEEDS_MODELS, held, load
 from tests.agents.task_plans import NOTHING, add, model_agent, plan
@@ -189,7 +190,7 @@ def test_a_task_fails_with_advice_if_its_agent_has_left_and_runs_when_it_is_back
     lab, _ = team()
     gate = hx.NodeSpec("held", held, params={"gate": str(tmp_path / "gate")})
     run = lab.start(hx.Dag.of(gate, hx.task("writer", "Write.", "Draft").after("held")), schedule="waves")
-    lab.command(run.id, ms.Leave(time.time(), "writer", "dana"))
+    connection_of(lab).command(run.id, ms.Leave(time.time(), "writer", "dana"))
     open_gate(tmp_path / "gate")
     with pytest.raises(hx.RunFailed, match="has left the run"):
         run.wait(60)

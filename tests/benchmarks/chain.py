@@ -23,6 +23,7 @@ import psutil
 from distributed import Client
 
 import hexdag_lab as hx
+from hexdag_lab.lab.lab import connection_of
 from tests.benchmarks.cores import Row
 
 COLUMNS = 8
@@ -109,7 +110,7 @@ def measured(way: Callable[..., float], first: Callable[[int], Any], size: int, 
         marker = Path(home) / "marker"
         small = Chain(first, 2**20, 3, str(marker))
         ours(lab, None, small)
-        with Client(lab.doors._pool.address, set_as_default=False) as client:
+        with Client(connection_of(lab).client._pool.address, set_as_default=False) as client:
             worker = psutil.Process(next(iter(client.run(os.getpid).values())))
             raw(lab, client, small)
             marker.touch()

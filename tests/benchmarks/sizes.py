@@ -28,6 +28,7 @@ from typing import Any, NamedTuple
 import psutil
 
 import hexdag_lab as hx
+from hexdag_lab.lab.lab import connection_of
 from tests.benchmarks import attach, views
 from tests.benchmarks.overhead import layered
 from tests.benchmarks.page import command, machine
@@ -139,7 +140,7 @@ def _runs(home: Path, size: int) -> None:
     with lab_in(home) as lab:
         for _ in range(size):
             lab.start(hx.Dag.of(one))
-        for name in lab.unfinished():
+        for name in connection_of(lab).held.unfinished():
             lab.attach(name).wait(60)
 
 

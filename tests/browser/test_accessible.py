@@ -55,7 +55,7 @@ def test_the_pages_of_the_dashboard_have_no_serious_fault(
 
 def test_a_report_has_no_serious_fault(home: Path, pages: Pages, axe: str, tmp_path: Path) -> None:
     with hx.Lab(store=f"sqlite:///{home}/.hexdag/lab.db", leader=False) as watching:
-        file = watching.attached("run-1").report(tmp_path / "run.html")
+        file = watching.open_run("run-1").report(tmp_path / "run.html")
     page = pages.open(file.as_uri(), bypass_csp=True)
     page.locator("#cards [data-proposal]").first.wait_for()
     page.evaluate(axe)

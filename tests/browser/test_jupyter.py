@@ -165,7 +165,7 @@ def test_a_run_is_there_after_its_lab_was_closed_and_when_the_cell_runs_again(op
 
 @pytest.mark.slow
 def test_a_cell_that_runs_again_leaves_nothing_that_watches(open_notebook: Any, pages: Pages) -> None:
-    page = open_notebook(SHOW, "lab.attached(run.id)", COUNT)
+    page = open_notebook(SHOW, "lab.open_run(run.id)", COUNT)
     run_cell(page, 0)
     page.get_by_role("button", name="Approve").wait_for(timeout=60_000)
     cell = page.locator(".jp-Cell").nth(1)

@@ -25,7 +25,7 @@ def watched_lab(shell, monkeypatch):
 @pytest.mark.slow
 def test_an_invited_assistant_works_through_a_study_in_a_shell(shell, watched_lab):
     invitation = watched_lab.invite("claude", None)
-    study = improved(watched_lab.attached("fit"))
+    study = improved(watched_lab.open_run("fit"))
     (shell.home / "predict.py").write_text(PREDICT)
     assert "\ndef predict(" in shell("study", "fit")
     assert "[1.0, 2.0]" in shell("inspect", "--code", "def look(rows): return rows[:2]")
@@ -43,8 +43,8 @@ def test_an_invited_assistant_works_through_a_study_in_a_shell(shell, watched_la
 def test_code_that_was_written_for_an_earlier_version_is_a_conflict(shell, watched_lab):
     watched_lab.invite("claude", None)
     read = json.loads(shell("tool", "source", "--node", "predict", "--json"))["version"]
-    watched_lab.attached("fit").rewrite("predict", PREDICT).wait(30)
-    watched_lab.attached("fit").wait(30)
+    watched_lab.open_run("fit").rewrite("predict", PREDICT).wait(30)
+    watched_lab.open_run("fit").wait(30)
     words = ("tool", "propose_code", "--node", "predict", "--source", PREDICT.replace("1.0", "3.0"), "--reason", "3")
     assert "read the current code" in shell(*words, "--base", str(read), code=2)
     assert "accepted: true" in shell(*words, "--base", str(read + 1))
@@ -54,7 +54,7 @@ def test_code_that_was_written_for_an_earlier_version_is_a_conflict(shell, watch
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
 def test_files_and_stdin_may_have_a_byte_order_mark(shell, watched_lab, monkeypatch, encoding):
     watched_lab.invite("claude", None)
-    study = improved(watched_lab.attached("fit"))
+    study = improved(watched_lab.open_run("fit"))
     (shell.home / "predict.py").write_text(PREDICT.replace("1.0", "3.0"), encoding, newline="\r\n")
     shell("experiment", "--code", "predict=predict.py")
     assert study.best.score == 0

@@ -65,7 +65,7 @@ def test_without_a_terminal_the_demo_tells_the_whole_story_and_leaves_git_clean(
     scores = [score_of(version, folder) for version in (first, fixed, cells)]
     assert f"{scores[0]:,.0f} now, {scores[1]:,.0f} with the fix" in text
     with reader(shell) as lab:
-        run = lab.attached("run-1")
+        run = lab.open_run("run-1")
         evidence = run.studies[0].proposal.evidence
         assert len(run.results()) >= 10
         assert (set(evidence.authors), evidence.confined) == ({"features", "tuner"}, not obstacle())
@@ -106,7 +106,7 @@ def test_on_a_small_terminal_she_takes_the_fix_rejects_the_change_and_opens_the_
     assert terminal.end() == 0
     assert (shell.home / FILE).read_text() == FIXED
     with reader(shell) as lab:
-        run = lab.attached("run-1")
+        run = lab.open_run("run-1")
         (mine,) = [ballot for ballot in run.proposal("run-1/s1").tally.ballots if ballot.voter == ME]
         assert (mine.choice, mine.reason, mine.via, len(run.versions)) == ("reject", "too clever", "terminal", 1)
 

@@ -106,4 +106,4 @@ def test_the_demo_runs_with_a_small_real_model(shell: Shell) -> None:
     with local_model.served() as url:
         shell(*INLINE, "--llm", url, "--model", local_model.MODEL)
     with reader(shell) as lab:
-        assert any(event.kind == "AgentCalled" for event in lab.attached("run-1").events())
+        assert any(event.kind == "AgentCalled" for event in lab.open_run("run-1").events())

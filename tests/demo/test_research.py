@@ -52,7 +52,7 @@ def test_without_a_terminal_it_prints_the_address_first_and_tells_the_whole_stor
     for said in ("recorded answers", "are scripted", "critic 0.8 approve", "treasurer 0.3 reject", "Verdict: better"):
         assert said in words(text)
     with reader(shell) as lab:
-        run = lab.attached("run-1")
+        run = lab.open_run("run-1")
         assert [version.by for version in run.versions] == [ME, "scout", ME]
         assert run.nodes["research"].items.total == len(run.result("plan")) > 1
         assert "Advice: " in run.result("report")
@@ -81,7 +81,7 @@ def test_on_a_small_terminal_the_user_rejects_the_step_and_still_gets_the_verdic
     assert "Verdict: better" in "".join(read_on(terminal, "demo notebook"))
     assert terminal.end() == 0
     with reader(shell) as lab:
-        assert "advise" not in lab.attached("show").dag
+        assert "advise" not in lab.open_run("show").dag
     assert "show" in shell(*INLINE, "--run-id", "show", code=2)
 
 

@@ -39,6 +39,7 @@ from hexdag_lab.core.studies.plan_parts import HoldoutUses
 from hexdag_lab.core.studies.terms import RevisionRequest, StudyExtension, StudyTerms
 from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.core.votes.ballot import Choice
+from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.pickling import ship
 from hexdag_lab.runtime.journal.audit import audited
 from hexdag_lab.runtime.publish.node_output import Log
@@ -283,7 +284,7 @@ def held():
 def messages(lab, run, proposal):
     """A valid message of each kind for a run whose node `held` runs, and whose node `asks` waits for an answer."""
     now, question, attempt = time.time(), f"{run.id}/asks.1", ("held", 1)
-    change = lab.shipping.changeset(hx.Changeset.on(run.dag).add_node(hx.NodeSpec("two", lambda: 2)))
+    change = connection_of(lab).shipping.changeset(hx.Changeset.on(run.dag).add_node(hx.NodeSpec("two", lambda: 2)))
     start = ms.StartRun(now, run.id, run.dag, FrozenDict(), lab.policy, (), "dana", "dana")
     terms = StudyTerms(f"{run.id}~s1", "asks", "", "min", ("held",), Measure(1.0), 1, FrozenDict())
     intent = CallIntent("c1", "gpt-4o", "127.0.0.1", Fraction(1, 10))
@@ -399,7 +400,7 @@ def test_any_value_in_any_field_of_any_message_leaves_the_lab_working(kind, plac
         try:
             run, proposal = busy_run(lab)
             valid = messages(lab, run, proposal)
-            lab.doors.put(run.id, changed(valid[kind % len(valid)], place, hidden.value))
+            connection_of(lab).client.put(run.id, changed(valid[kind % len(valid)], place, hidden.value))
             assert_all_is_well(lab, run)
             run.cancel()
         finally:
@@ -411,7 +412,7 @@ def test_any_value_in_any_field_of_any_message_leaves_the_lab_working(kind, plac
 
 def test_a_report_that_cannot_be_decided_fails_its_attempt(lab):
     run, _ = busy_run(lab)
-    lab.doors.put(run.id, ms.Skipped(time.time(), "held", 1, 1.0, object()))
+    connection_of(lab).client.put(run.id, ms.Skipped(time.time(), "held", 1, 1.0, object()))
     run.feed.wait(lambda state: state.nodes["held"].state == "FAILED", 20)
     assert "could not be recorded: Skipped.why must be text" in run.nodes["held"].failure
 
@@ -420,14 +421,14 @@ def test_a_report_that_cannot_be_decided_fails_its_attempt(lab):
 def test_a_report_of_calls_with_an_empty_field_leaves_the_lab_working(lab, field):
     run, _ = busy_run(lab)
     report = ms.CallsReported(time.time(), "held", 1, -1, CallReport(), "inline")
-    lab.doors.put(run.id, replace(report, **{field: None}))
+    connection_of(lab).client.put(run.id, replace(report, **{field: None}))
     assert_all_is_well(lab, run)
 
 
 def test_a_note_that_cannot_be_saved_does_not_keep_the_run_from_ending(lab):
     run = lab.start(hx.Dag.of(held))
     gates.reached("held")
-    lab.doors.put(run.id, Note(time.time(), "held", 1, "text", metric=("loss", 1.0, np.int64(1))))
+    connection_of(lab).client.put(run.id, Note(time.time(), "held", 1, "text", metric=("loss", 1.0, np.int64(1))))
     until(run.log)
     gates.open_gate("held")
     assert run.wait(20) == {"held": None}
@@ -446,7 +447,7 @@ def test_another_process_is_told_that_its_command_cannot_be_journaled(labs, monk
     lab, other = labs
     run, proposal = busy_run(lab)
     monkeypatch.setattr("hexdag_lab.runtime.leader.batch.summary", lambda state: 1 / 0)
-    answer = other.doors.command(run.id, ms.Withdraw(time.time(), proposal, "dana")).result(20)
+    answer = connection_of(other).client.command(run.id, ms.Withdraw(time.time(), proposal, "dana")).result(20)
     assert "cannot write this to the journal" in str(answer)
     monkeypatch.undo()
     assert run.proposals[proposal].state == "OPEN"

@@ -9,6 +9,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.votes.policy import Opinion, Verdict
+from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.runtime import follower
 from tests.lab import gates
 from tests.lab.conftest import held, load, report, until
@@ -125,8 +126,8 @@ def test_votes_are_kept_while_nobody_leads_and_count_when_somebody_goes_on(url, 
 
 def test_a_run_of_before_can_be_looked_at_and_voted_on_by_who_leads_and_only_attaching_goes_on(url, orphan):
     with hx.Lab(pool="inline", store=url, owner="dana") as lab:
-        run = lab.attached("ledger")
-        assert (run.status, run.result("load"), lab.going_on()) == ("RUNNING", "data.csv", ())
+        run = lab.open_run("ledger")
+        assert (run.status, run.result("load"), connection_of(lab).held.active()) == ("RUNNING", "data.csv", ())
         seq = run.seq
         assert [p.id for p in lab.inbox()] == [orphan]
         assert lab.vote(orphan, "ann", "approve").waits

@@ -25,6 +25,7 @@ from hexdag_lab.core.machine.execution import pruning
 from hexdag_lab.core.machine.proposals.other_results import reverted
 from hexdag_lab.lab import results
 from hexdag_lab.lab.connection import registry, storage
+from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.lab.lazy_results import UnreadResults
 from hexdag_lab.lab.tools import disk
 from hexdag_lab.lab.tools.storage_admin import audit
@@ -80,7 +81,7 @@ def test_prune_frees_what_only_versions_before_the_latest_three_have(lab: hx.Lab
     run = edited(lab)
     compared = str(run.compare(1, 5))
     assert run.prune() == 2 * (SIZE + 2)
-    assert stored(lab.shipping.blobs) == [3, 4, 5]
+    assert stored(connection_of(lab).shipping.blobs) == [3, 4, 5]
     assert [(e.by, e.keep, len(e.results)) for e in run.events() if isinstance(e, ResultsPruned)] == [("dana", 3, 2)]
     assert (str(run.compare(1, 5)), run.status, run.wait(30)["big"]) == (compared, "SUCCEEDED", big(5))
     seq = run.seq
@@ -89,7 +90,7 @@ def test_prune_frees_what_only_versions_before_the_latest_three_have(lab: hx.Lab
 
 def test_a_result_that_a_kept_version_has_again_stays(lab: hx.Lab) -> None:
     edit(edited(lab, last=3), 1).prune(keep=1)
-    assert stored(lab.shipping.blobs) == [1]
+    assert stored(connection_of(lab).shipping.blobs) == [1]
 
 
 def test_many_results_are_pruned_in_several_events(lab: hx.Lab, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -97,7 +98,7 @@ def test_many_results_are_pruned_in_several_events(lab: hx.Lab, monkeypatch: pyt
     run = edited(lab)
     run.prune(keep=1)
     assert [len(e.blobs) for e in run.events() if isinstance(e, ResultsPruned)] == [3, 1]
-    assert stored(lab.shipping.blobs) == [5]
+    assert stored(connection_of(lab).shipping.blobs) == [5]
 
 
 @pytest.mark.parametrize("keep", [0, -1, 1.5, "3", None, True])
@@ -110,7 +111,7 @@ def test_values_set_by_hand_and_results_of_side_effects_stay(lab: hx.Lab) -> Non
     run = edited(lab, last=1)
     run.set_result("big", big(7)).wait(30)
     edit(run, 2).prune(keep=1)
-    assert stored(lab.shipping.blobs) == [2, 7]
+    assert stored(connection_of(lab).shipping.blobs) == [2, 7]
     run.revert(to=2).wait(30)
     assert run.result("big") == big(7)
     sending = lab.start(hx.Dag.of(hx.NodeSpec("big", big, params={"k": 8}, durable=True, effects=True)))
@@ -154,14 +155,14 @@ def test_results_that_wait_has_returned_stay_readable(lab: hx.Lab, monkeypatch: 
     run = edited(lab, last=1)
     one, two, three = run.wait(30), edit(run, 2).wait(30), edit(run, 3).wait(30)
     run.prune(keep=2)
-    assert (stored(lab.shipping.blobs), one["big"]) == ([2, 3], big(1))
+    assert (stored(connection_of(lab).shipping.blobs), one["big"]) == ([2, 3], big(1))
     with monkeypatch.context() as another_process:
         another_process.setattr(UnreadResults, "load", lambda *args: None)
         run.prune(keep=1)
     with pytest.raises(hx.NotFinished, match="was pruned"):
         two["big"]
     lab.delete("r")
-    assert (stored(lab.shipping.blobs), three["big"]) == ([], big(3))
+    assert (stored(connection_of(lab).shipping.blobs), three["big"]) == ([], big(3))
 
 
 # -- going back
@@ -174,7 +175,7 @@ def test_revert_makes_a_pruned_result_again_and_what_was_made_of_it(lab: hx.Lab)
     assert run.wait(30) == {"big": big(2), "first": "2"}
     assert [run.state.nodes[name].started for name in ("big", "first")] == [6, 6]
     run.prune(keep=1)
-    assert stored(lab.shipping.blobs) == [2]
+    assert stored(connection_of(lab).shipping.blobs) == [2]
 
 
 def test_revert_brings_back_a_removed_node_whose_result_was_pruned(lab: hx.Lab) -> None:
@@ -200,7 +201,7 @@ def test_a_fork_of_an_old_version_or_moment_makes_a_pruned_result_again(lab: hx.
 
 def test_a_cache_entry_keeps_nothing_and_is_a_miss_once_its_result_is_gone(lab: hx.Lab) -> None:
     edited(lab, last=2, cache=True).prune(keep=1)
-    assert stored(lab.shipping.blobs) == [2]
+    assert stored(connection_of(lab).shipping.blobs) == [2]
     again = lab.start(graph(cache=True))
     assert (again.wait(30)["big"], again.state.nodes["big"].started) == (big(1), 1)
 
@@ -221,11 +222,11 @@ def test_what_a_fork_or_a_cache_hit_of_another_run_uses_stays_until_that_run_is_
     fork, hit = run.fork(version=2, run_id="fork"), lab.start(graph(cache=True), run_id="hit")
     assert (fork.wait(30)["big"], hit.wait(30)["big"], hit.state.nodes["big"].started) == (big(2), big(1), 0)
     assert run.prune(keep=1) == SIZE + 2
-    assert stored(lab.shipping.blobs) == [1, 2, 4]
+    assert stored(connection_of(lab).shipping.blobs) == [1, 2, 4]
     lab.delete("fork")
-    assert stored(lab.shipping.blobs) == [1, 4]
+    assert stored(connection_of(lab).shipping.blobs) == [1, 4]
     lab.delete("r")
-    assert (stored(lab.shipping.blobs), hit.result("big")) == ([1], big(1))
+    assert (stored(connection_of(lab).shipping.blobs), hit.result("big")) == ([1], big(1))
 
 
 def test_what_an_open_proposal_brings_back_stays(lab: hx.Lab) -> None:
@@ -233,7 +234,7 @@ def test_what_an_open_proposal_brings_back_stays(lab: hx.Lab) -> None:
     run = edited(lab, last=3)
     back = run.revert(to=1, by="bot")
     run.prune(keep=1)
-    assert stored(lab.shipping.blobs) == [1, 3]
+    assert stored(connection_of(lab).shipping.blobs) == [1, 3]
     back.vote("dana", "approve")
     assert run.wait(30)["big"] == big(1)
 
@@ -249,7 +250,7 @@ def test_the_result_of_a_trial_stays_while_its_proposal_is_open(lab: hx.Lab) -> 
     proposal.vote("dana", "reject")
     run.wait(30)
     run.prune(keep=1)
-    assert stored(lab.shipping.blobs) == [2]
+    assert stored(connection_of(lab).shipping.blobs) == [2]
     with pytest.raises(hx.NotFinished, match="was pruned"):
         trial["big"]
 
@@ -289,7 +290,7 @@ def test_a_study_keeps_its_inputs_and_goes_with_its_run(tmp_path: Path) -> None:
         study.wait(30)
         assert audit(url_of(tmp_path), "r").findings == ()
         lab.delete("r")
-        assert max(blob.size for blob in lab.shipping.blobs.listed()) < SIZE
+        assert max(blob.size for blob in connection_of(lab).shipping.blobs.listed()) < SIZE
     with closing(sqlite3.connect(tmp_path / "lab.db")) as db:
         assert db.execute("SELECT stream FROM log WHERE stream LIKE '%/r%'").fetchall() == []
         assert db.execute("SELECT key FROM kv WHERE key LIKE '%/r' OR key LIKE '%/r~%'").fetchall() == []
@@ -358,10 +359,10 @@ def test_a_buffer_that_results_share_counts_once_and_goes_with_the_last_of_them(
         run = lab.start(hx.Dag.of(hx.NodeSpec("big", columns, durable=True)), run_id="r")
         run.wait(30)
         edit(run, 2, 3)
-        before = sum(blob.size for blob in lab.shipping.blobs.listed())
+        before = sum(blob.size for blob in connection_of(lab).shipping.blobs.listed())
         row = command("du", "--keep", "1").splitlines()[1]
         freed = run.prune(keep=1)
-        assert freed == before - sum(blob.size for blob in lab.shipping.blobs.listed())
+        assert freed == before - sum(blob.size for blob in connection_of(lab).shipping.blobs.listed())
         assert (row.split()[2:6], freed // 10**6) == (["16", "MB", "16", "MB"], 16)
         assert [column[0] for column in run.result("big").values()] == [0, 3]
 
@@ -372,8 +373,8 @@ def test_a_buffer_that_results_share_counts_once_and_goes_with_the_last_of_them(
 def test_a_deleted_run_is_gone_and_the_store_says_who_did_it(lab: hx.Lab) -> None:
     run = edited(lab, "run-1", last=2)
     assert lab.delete("run-1") > 2 * SIZE
-    assert (lab.runs(), stored(lab.shipping.blobs)) == ([], [])
-    (deletion,) = lab.in_store(all_deletions)
+    assert (lab.runs(), stored(connection_of(lab).shipping.blobs)) == ([], [])
+    (deletion,) = connection_of(lab).in_store(all_deletions)
     assert (deletion.run, deletion.by, set(deletion.head)) == ("run-1", "dana", {"text", "signature", "key"})
     for use in (lambda: lab.attach("run-1"), lambda: lab.open_run("run-1"), run.wait, lambda: run.status):
         with pytest.raises(hx.Refused, match=r"dana has deleted it|deleted by dana"):
@@ -441,7 +442,7 @@ def test_in_a_store_that_cannot_drop_streams_the_id_is_not_used_again() -> None:
     with hx.Lab(pool="inline", store=Own()) as lab:
         edited(lab, last=1)
         lab.delete("r")
-        assert (lab.runs(), stored(lab.shipping.blobs)) == ([], [])
+        assert (lab.runs(), stored(connection_of(lab).shipping.blobs)) == ([], [])
         with pytest.raises(hx.Refused, match="choose another id"):
             edited(lab, last=1)
 
@@ -471,7 +472,7 @@ def test_archived_events_go_with_their_run(tmp_path: Path) -> None:
     with opened(tmp_path) as lab:
         code = {spec.blob.partition(".")[0] for spec in lab.attach("r").dag.nodes.values()}
         lab.delete("r")
-        assert {blob.sha256 for blob in lab.shipping.blobs.listed()} == code
+        assert {blob.sha256 for blob in connection_of(lab).shipping.blobs.listed()} == code
 
 
 # -- kills
@@ -512,7 +513,7 @@ def test_repeating_finishes_what_a_kill_at_any_write_has_left(
             work()
             assert stored(tmp_path / "blobs") == ([2, 3, 4, 5] if verb == "prune" else [2]), allowed
             assert [row.id for row in lab.runs()] == (["r", "fork"] if verb == "prune" else ["fork"])
-            assert (lab.in_store(lambda store: store.read("run/r")) == []) is (verb == "delete")
+            assert (connection_of(lab).in_store(lambda store: store.read("run/r")) == []) is (verb == "delete")
         if not killed:
             break
     assert 2 < allowed < 99
@@ -574,7 +575,7 @@ def test_a_follower_prunes_and_deletes_and_hears_of_the_leaders_delete(
     monkeypatch.setattr(registry, "live", lambda key: None)  # two labs of one store, as in two processes
     store = url_of(tmp_path) if kind == "sqlite" else f"{request.getfixturevalue('server_url')(kind)}?lab=disk"
     with hx.Lab(pool="inline", store=store) as leader, hx.Lab(store=store, leader=False) as follower:
-        blobs = leader.shipping.blobs
+        blobs = connection_of(leader).shipping.blobs
         edited(leader, last=3)
         run = follower.attach("r")
         run.revert(to=1).wait(30)  # this command stays in the inbox, and names the result
@@ -587,7 +588,7 @@ def test_a_follower_prunes_and_deletes_and_hears_of_the_leaders_delete(
         assert run.result("first") == "2"
         assert audit(store, "r").findings == ()
         leader.delete("r")
-        until(lambda: follower.feed("r").ended)
+        until(lambda: connection_of(follower).feed("r").ended)
         with pytest.raises(hx.Refused, match="was deleted"):
             run.wait(30)
 

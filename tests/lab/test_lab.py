@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.runtime.stores.memory import MemoryStore
 from tests.lab import gates
 from tests.lab.conftest import report, until
@@ -72,7 +73,7 @@ def test_an_agent_added_right_after_the_start_is_in_that_run(lab: hx.Lab, slow_d
         run = lab.start(slow_dag)
         lab.add_agent(hx.Agent(f"agent-{number}"))
         assert f"agent-{number}" in run.agents
-    assert set(lab.going_on()) == {f"run-{number}" for number in range(1, 21)}
+    assert set(connection_of(lab).held.active()) == {f"run-{number}" for number in range(1, 21)}
 
 
 def test_hooks_propose_as_their_agent(lab: hx.Lab, slow_dag: hx.Dag) -> None:
@@ -167,7 +168,7 @@ def test_closed_in_mid_run_another_lab_goes_on_and_nothing_finished_runs_again(
         (row,) = lab.runs()
         assert (row.status, row.led) == ("RUNNING", False)
         assert lab.inbox() == [], "looking goes on with nothing"
-        assert lab.attached("mine").nodes["fit"].state == "SUCCEEDED", "also with what was done"
+        assert lab.open_run("mine").nodes["fit"].state == "SUCCEEDED", "also with what was done"
         run = lab.attach("mine")
         assert run.wait(10) == {"load": "x", "fit": "x@3", "held": "X"}
         kinds = [(e.kind, e.node) for e in run.events()]

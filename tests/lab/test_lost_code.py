@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.lab.tools.storage_admin import audit
 
 
@@ -69,7 +70,7 @@ def test_restored_code_repeats_no_work_and_makes_nothing_stale(store: str, tmp_p
         run.reload(defined_in("second.py")).wait(30)
         assert (run.wait(30), run.stale) == ({"one": 1, "two": 2}, {})
         assert [event.node for event in run.events() if type(event).__name__ == "NodeSucceeded"] == ["one", "two"]
-        assert lab.shipping.blobs.has(run.dag.nodes["one"].blob.partition(".")[0])
+        assert connection_of(lab).shipping.blobs.has(run.dag.nodes["one"].blob.partition(".")[0])
 
 
 def test_reload_restores_code_that_this_process_has_stored_before(tmp_path: Path) -> None:

@@ -44,7 +44,7 @@ def test_a_person_is_told_of_a_question_and_how_the_run_rests(lab):
         assert message.splitlines() == [
             "column asks: Which?",
             "Answers: price, rooms",
-            "http://127.0.0.1:5006/?run=flats&page=Proposals&for=dana",
+            "http://127.0.0.1:5006/?run=flats&page=Run&for=dana",
         ]
         lab.inbox()[0].answer("dana", "price")
         run.wait(20)

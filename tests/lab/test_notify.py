@@ -26,7 +26,6 @@ def test_the_owner_is_told_once_that_she_is_needed(lab: hx.Lab, running: hx.Run)
         hook = hx.Webhook(server.url, "HEXDAG_TEST_HOOK")
         notifier = lab.notify(hook)
         assert lab.notify(hx.Webhook(server.url, "HEXDAG_TEST_HOOK")) is notifier  # a cell that is run again
-        assert lab.notify(webhook=hook) is notifier
         p = proposed(lab, running)
         until(lambda: notifier.sent)
         assert [(said["person"], said["proposal"], said["type"]) for said in server.told] == [("dana", p.id, "needed")]

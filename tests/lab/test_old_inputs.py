@@ -8,6 +8,7 @@ import hexdag_lab as hx
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.machine.execution import pruning
 from hexdag_lab.core.machine.proposals.other_results import reverted
+from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.lab.notebook.live_inputs import LiveInputs
 from hexdag_lab.lab.tools import disk
 from tests.cli.conftest import Shell
@@ -20,7 +21,7 @@ def no_waiting(monkeypatch):
 
 
 def new_data(lab, run, value):
-    change = replace(hx.Changeset.on(run.dag), inputs=FrozenDict({"big": lab.shipping.keep(value)}))
+    change = replace(hx.Changeset.on(run.dag), inputs=FrozenDict({"big": connection_of(lab).shipping.keep(value)}))
     return change.with_results({"first": None})
 
 
@@ -38,7 +39,7 @@ def test_inputs_go_only_on_request_and_those_of_kept_versions_stay(lab):
     run = reloaded(lab, 1, 2, 3, 4)
     assert run.prune(keep=2) == 0
     assert run.prune(keep=2, inputs=True) == 2 * (SIZE + 2)
-    assert stored(lab.shipping.blobs) == [3, 4]
+    assert stored(connection_of(lab).shipping.blobs) == [3, 4]
     seq = run.seq
     assert (run.prune(keep=2, inputs=True), run.seq) == (0, seq)
     run.revert(to=3).wait(30)
@@ -49,7 +50,7 @@ def test_inputs_go_only_on_request_and_those_of_kept_versions_stay(lab):
 def test_many_inputs_are_pruned_in_several_events(lab, monkeypatch):
     monkeypatch.setattr(pruning, "MOST_BLOBS", 2)
     reloaded(lab, 1, 2, 3, 4).prune(keep=1, inputs=True)
-    assert stored(lab.shipping.blobs) == [4]
+    assert stored(connection_of(lab).shipping.blobs) == [4]
 
 
 def test_a_revert_or_a_fork_that_needs_a_pruned_input_is_refused(lab):
@@ -88,7 +89,7 @@ def test_what_a_kept_version_or_a_fork_has_too_stays(lab):
     run = reloaded(lab, 1, 2, 3, 1)
     run.fork(version=2).wait(30)
     run.prune(keep=1, inputs=True)
-    assert stored(lab.shipping.blobs) == [1, 2]
+    assert stored(connection_of(lab).shipping.blobs) == [1, 2]
 
 
 def test_the_input_of_an_open_proposal_stays_and_that_of_a_withdrawn_one_goes(lab):
@@ -98,7 +99,7 @@ def test_the_input_of_an_open_proposal_stays_and_that_of_a_withdrawn_one_goes(la
     assert (run.prune(keep=1, inputs=True), proposal.state) == (0, "OPEN")
     proposal.withdraw()
     run.prune(keep=1, inputs=True)
-    assert stored(lab.shipping.blobs) == [1]
+    assert stored(connection_of(lab).shipping.blobs) == [1]
 
 
 def test_a_column_that_todays_table_shares_with_yesterdays_stays(lab):
@@ -115,10 +116,10 @@ def test_a_column_that_todays_table_shares_with_yesterdays_stays(lab):
 
 
 def test_a_live_notebook_stores_its_own_value_again_after_that_was_pruned(lab):
-    inputs = LiveInputs({"big": big(1)}, lab.shipping.keep)
-    lab.shipping.blobs.remove(inputs.kept["big"].sha256)
-    inputs.forget_pruned({}, lab.shipping.renew)
-    assert lab.shipping.read(inputs.update({})["big"]) == big(1)
+    inputs = LiveInputs({"big": big(1)}, connection_of(lab).shipping.keep)
+    connection_of(lab).shipping.blobs.remove(inputs.kept["big"].sha256)
+    inputs.forget_pruned({}, connection_of(lab).shipping.renew)
+    assert connection_of(lab).shipping.read(inputs.update({})["big"]) == big(1)
 
 
 def test_inputs_is_no_list_of_names(lab):
@@ -140,6 +141,6 @@ def test_the_command_frees_them_and_audit_export_and_a_restart_still_work(tmp_pa
     command("export", "r", "r.zip")
     with opened(tmp_path) as lab:
         run = lab.attach("r")
-        assert (run.wait(30)["first"], stored(lab.shipping.blobs)) == ("3", [3])
+        assert (run.wait(30)["first"], stored(connection_of(lab).shipping.blobs)) == ("3", [3])
         with pytest.raises(hx.Refused, match="cannot go back to v2"):
             run.revert(to=2)

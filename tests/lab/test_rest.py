@@ -8,6 +8,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.base.errors import AlreadyDecided, Refused, RunFailed, SchemaError
+from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.views.notebook.reload_offers import offers, reloadable
 from tests.lab.conftest import two_labs
 
@@ -285,7 +286,7 @@ def test_another_process_changes_a_run_that_its_leader_has_not_opened_since_it_w
         lab.start(hx.Dag.of(load, total), run_id="r").wait(WAIT)
     with two_labs(url) as (leader, other):
         run = other.attach("r")
-        assert not leader.doors.has("r")
+        assert not connection_of(leader).client.has("r")
         run.rerun("load", by="dana")
         assert run.wait(WAIT)["total"] == 6
         run.set_result("load", [5], by="dana")

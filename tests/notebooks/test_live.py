@@ -9,12 +9,13 @@ pytestmark = pytest.mark.kernel
 OPEN = """
 import time
 import hexdag_lab as hx
+from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.lab.notebook import live_graph
 live_graph.IDLE = 0.3
 lab = hx.Lab(pool="inline", owner="dana")
 run = lab.live("mine")
 def attempts():
-    return {name: rec.started for name, rec in lab.feed("mine").state.nodes.items()}
+    return {name: rec.started for name, rec in connection_of(lab).feed("mine").state.nodes.items()}
 """
 LOAD = """
 @hx.node
@@ -44,7 +45,8 @@ def said(kernel, expression):
 def test_a_pause_between_cells_is_enough(kernel):
     kernel.run(LOAD)
     kernel.run(
-        "lab.feed('mine').observe(lambda event: event.kind == 'NodeSucceeded' and open(event.node, 'w').close())\n"
+        "feed = connection_of(lab).feed('mine')\n"
+        "feed.observe(lambda event: event.kind == 'NodeSucceeded' and open(event.node, 'w').close())\n"
         "@hx.node\ndef least(load):\n    return min(load)"
     )
     kernel.until((kernel.folder / "least").exists, "it has run, though no cell has asked for it")

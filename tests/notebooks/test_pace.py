@@ -26,7 +26,8 @@ def _moves(state):
 
 for _follower in _followers:  # a pause also ends the wait for further cells
     _follower.update()
-while any(_moves(_lab.feed(_run).state) for _lab in _labs() for _run in _lab.unfinished()):
+_connections = [_lab._connection for _lab in _labs()]
+while any(_moves(_each.feed(_run).state) for _each in _connections for _run in _each.held.unfinished()):
     _time.sleep(0.02)
 """
 

@@ -15,6 +15,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.cli import main
+from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.journal.compaction import Compaction
 from hexdag_lab.runtime.leader import archiving
@@ -137,7 +138,9 @@ def test_nothing_of_a_case_is_left(tmp_path, monkeypatch, is_led):
         desk = handle_cases(lab, remote, model.url, tmp_path)
         desk.feed.wait(lambda state: state.queue.archived_count, PATIENCE)
         connection = lab._connection
-        compaction = Compaction(connection.store, lab.shipping.blobs, lab.shipping.key, least=1)
+        compaction = Compaction(
+            connection.store, connection_of(lab).shipping.blobs, connection_of(lab).shipping.key, least=1
+        )
         connection.run(compaction.compact("desk", desk.state, keep=40))
         desk.cancel()
         desk.feed.wait(lambda state: state.resting, PATIENCE)

@@ -21,6 +21,7 @@ from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.queues.listing import listed_count, listed_keys, listing_of
 from hexdag_lab.core.machine.queues.state import QueueState
 from hexdag_lab.core.runs.value import ValueRef
+from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.ports import Row
 from hexdag_lab.runtime.journal.blob_collection import names_in_journal
 from hexdag_lab.runtime.journal.compaction import Compaction
@@ -192,7 +193,7 @@ def test_the_results_that_an_earlier_release_has_stored_are_unused_after_the_nex
             ]
         needed = {"b" * 64, "d" * 64}  # a revert brings back the last result of v1
         assert names_in_journal(rows) & {digit * 64 for digit in "abcd"} == needed
-        missing = missing_blobs([Row(seq, row) for seq, row in enumerate(rows, 1)], lab.shipping.blobs)
+        missing = missing_blobs([Row(seq, row) for seq, row in enumerate(rows, 1)], connection_of(lab).shipping.blobs)
         assert {reference.sha256 for reference in missing} == needed
 
 
@@ -203,7 +204,9 @@ def test_many_listeners_put_off_the_next_snapshot(store):
 
     with hx.Lab(pool="inline", store=store, owner=ME) as lab:
         desk = lab.queue("desk", hx.Dag.of(listen), group="id")
-        compaction = Compaction(lab._connection.store, lab.shipping.blobs, lab.shipping.key, least=1)
+        compaction = Compaction(
+            lab._connection.store, connection_of(lab).shipping.blobs, connection_of(lab).shipping.key, least=1
+        )
         saved = []
         for numbers in ([0], range(1, 30), [30]):
             desk.add({f"M{number}": {"id": number} for number in numbers})
@@ -215,7 +218,7 @@ def test_many_listeners_put_off_the_next_snapshot(store):
 def test_a_replaced_snapshot_is_deleted_and_its_reader_takes_the_new_one(store, tmp_path, caplog):
     with hx.Lab(pool="inline", store=store, owner=ME) as lab:
         desk = open_desk(lab)
-        parts = lab._connection.store, lab.shipping.blobs, lab.shipping.key
+        parts = lab._connection.store, connection_of(lab).shipping.blobs, connection_of(lab).shipping.key
         journal, run = Journal(*parts), lab._connection.run
         snapshots = []
         for _ in range(3):

@@ -104,7 +104,7 @@ def test_a_row_that_may_be_cut_off_is_added_with_exact_rows(restartable, command
     restartable.lab.close()
     add = f"add desk cases.csv --key id --by {ME}"
     (tmp_path / "cases.csv").write_text("id,amount,note\nT1,40,late\nT2,12")
-    assert "--exact-rows" in command(f"{add} --exact", code=2)  # a released abbreviation of --exact-keys
+    assert "--exact-rows" in command(f"{add} --exact-keys", code=2)
     assert "2 cases added" in command(f"{add} --exact-rows")
 
 

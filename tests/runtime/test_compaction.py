@@ -318,7 +318,7 @@ def test_a_row_that_cannot_be_read_is_named_and_what_is_before_it_can_be_looked_
             lab.attach("r")
         assert "shows the run up to row 8" in str(told.value)
         assert "audit r" in str(told.value)
-        run = lab.attached("r")
+        run = lab.open_run("r")
         assert (run.seq, len(run.events()), run.at(8).seq) == (8, 8, 8)
         assert lab.start(hx.Dag.of(hx.NodeSpec("n", one))).wait(30) == {"n": 1}, "other runs go on"
 
@@ -328,7 +328,7 @@ def test_who_watches_a_damaged_run_sees_what_is_before_the_damage(home: Path) ->
     with hx.Lab(pool="inline", store=url_of(home), owner="dana", leader=False) as lab:
         with pytest.raises(SchemaError, match="damaged at row 9"):
             lab.attach("r")
-        assert lab.attached("r").seq == 8
+        assert lab.open_run("r").seq == 8
         spoil(home, 9, right)
         until(lambda: lab.attach("r").seq > 8)
 

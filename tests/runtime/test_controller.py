@@ -19,6 +19,8 @@ import hexdag_lab as hx
 from hexdag_lab.core.base.errors import HexdagError, LabInUse, NotFinished, Refused, SchemaError, StoreUnavailable
 from hexdag_lab.core.machine import decide
 from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.lab.agents.seats import seats_of
+from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.ports import CommitRefused, Lease
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.leader import leader_lease
@@ -99,7 +101,7 @@ def test_an_attempt_is_in_the_journal_before_the_pool_hears_of_it(lab: hx.Lab, s
     run = lab.start(hx.Dag.of(one, two))
     run.wait(30)
     submitted = {name: e.seq for e in run.events() if e.kind == "AttemptsSubmitted" for name, _ in e.nodes}
-    asked = dict(lab.doors._pool.asked)
+    asked = dict(connection_of(lab).client._pool.asked)
     assert asked.keys() == submitted.keys() == {"one", "two"}
     assert all(asked[name] >= seq for name, seq in submitted.items())
 
@@ -111,7 +113,7 @@ def test_what_is_shown_is_in_the_journal(lab: hx.Lab, store: Watched) -> None:
         if event.seq > store.journal("run-1"):
             ahead.append(event)
 
-    feed = lab.doors.feed("run-1")
+    feed = connection_of(lab).client.feed("run-1")
     feed.observe(watch)
     published = feed.publish
 
@@ -147,7 +149,7 @@ def test_a_commit_that_fails_leaves_nothing_done_and_tells_everybody(
     with pytest.raises(type(told.value)):
         run.pause()
     assert run.seq == seq
-    assert [name for name, _ in lab.doors._pool.asked] == ["held"]
+    assert [name for name, _ in connection_of(lab).client._pool.asked] == ["held"]
     open_gate(gate)
 
 
@@ -156,20 +158,23 @@ def test_a_graph_that_is_too_large_for_the_store_is_refused_alone(lab: hx.Lab, m
     large = hx.Dag.of(*(hx.NodeSpec(f"n{n}", one) for n in range(200)))
     lab._connection.thread.loop.call_soon_threadsafe(time.sleep, 0.05)  # so that both come in one step
     answers = [
-        lab.doors.command(f"run-{n}", started(lab, f"run-{n}", dag)) for n, dag in ((1, large), (2, hx.Dag.of(one)))
+        connection_of(lab).client.command(f"run-{n}", started(lab, f"run-{n}", dag))
+        for n, dag in ((1, large), (2, hx.Dag.of(one)))
     ]
     with pytest.raises(SchemaError, match="store takes at most 10,000"):
         answers[0].result(30)
     assert answers[1].result(30) == "run-2"
-    assert lab.attached("run-2").wait(30) == {"one": 1}
+    assert lab.open_run("run-2").wait(30) == {"one": 1}
     assert [row.id for row in lab.runs()] == ["run-2"]
 
 
 def started(lab: hx.Lab, run: str, dag: hx.Dag) -> ms.StartRun:
     from hexdag_lab.core.base.frozen import FrozenDict
 
-    shipped = lab.shipping.dag(dag)
-    return ms.StartRun(time.time(), run, shipped, FrozenDict(), lab.policy, lab.seats(), lab.owner.id, lab.owner.id)
+    shipped = connection_of(lab).shipping.dag(dag)
+    return ms.StartRun(
+        time.time(), run, shipped, FrozenDict(), lab.policy, seats_of(connection_of(lab)), lab.owner.id, lab.owner.id
+    )
 
 
 # -- the lead
@@ -177,7 +182,7 @@ def started(lab: hx.Lab, run: str, dag: hx.Dag) -> ms.StartRun:
 
 async def taken_over(lab: hx.Lab, store: Watched) -> Lease:
     """Another process has the lease now."""
-    await store.release(lab.doors._lead.lease)
+    await store.release(connection_of(lab).client._lead.lease)
     other = await store.acquire(store_schema.LEADER, "elsewhere:1", 60)
     assert other is not None
     return other
@@ -188,9 +193,12 @@ def test_a_leader_whose_lease_another_one_has_steps_down(lab: hx.Lab, store: Wat
     other = lab._connection.run(taken_over(lab, store))
     with pytest.raises(LabInUse, match="another process leads this lab now"):
         run.pause()
-    until(lambda: lab.doors._down is not None and lab.doors._down.done(), "it has stepped down")
+    until(
+        lambda: connection_of(lab).client._down is not None and connection_of(lab).client._down.done(),
+        "it has stepped down",
+    )
     assert lab._connection.run(store.renew(other)), "the other one's lease is left alone"
-    assert isinstance(lab.doors.broken, LabInUse)
+    assert isinstance(connection_of(lab).client.broken, LabInUse)
     open_gate(gate)
 
 
@@ -216,15 +224,20 @@ def test_a_leader_that_was_asleep_goes_on_if_nobody_else_has_led(
         run = lab.start(holding(gate))
         until(lambda: run.nodes["held"].state == "RUNNING")
         lab._connection.thread.loop.call_soon_threadsafe(time.sleep, 0.6)  # as a laptop that is shut
-        until(lambda: lab._connection.run(store.holder(store_schema.LEADER)) is None or lab.doors._lead.lease.token > 1)
+        until(
+            lambda: (
+                lab._connection.run(store.holder(store_schema.LEADER)) is None
+                or connection_of(lab).client._lead.lease.token > 1
+            )
+        )
         open_gate(gate)
         assert run.wait(30) == {"held": 1}
-        assert lab.doors.broken is None
+        assert connection_of(lab).client.broken is None
 
 
 def test_a_lease_that_ran_out_before_a_commit_is_taken_again_for_it(lab: hx.Lab, store: Watched, gate: Path) -> None:
     run = lab.start(holding(gate))
-    lab._connection.run(store.release(lab.doors._lead.lease))
+    lab._connection.run(store.release(connection_of(lab).client._lead.lease))
     run.pause()
     run.resume()
     open_gate(gate)
@@ -239,7 +252,7 @@ def test_a_leader_that_was_asleep_steps_down_if_another_one_has_led_meanwhile(
         until(lambda: run.nodes["held"].state == "RUNNING")
 
         async def meanwhile() -> None:
-            await store.release(lab.doors._lead.lease)
+            await store.release(connection_of(lab).client._lead.lease)
             other = leader_lease.LeaderLease(store, "elsewhere:1")
             assert await other.take()
             await other.give_back()
@@ -321,8 +334,8 @@ def test_a_pool_that_cannot_be_told_to_forget_is_no_reason_to_stop(store: Watche
 
 
 def test_a_report_about_an_unknown_run_changes_nothing(lab: hx.Lab) -> None:
-    lab.doors.put("nobody", ms.Lost(time.time(), "n", 1, "why"))
-    assert isinstance(lab.doors.command("nobody", ms.Pause(time.time(), "me")).result(30), Refused)
+    connection_of(lab).client.put("nobody", ms.Lost(time.time(), "n", 1, "why"))
+    assert isinstance(connection_of(lab).client.command("nobody", ms.Pause(time.time(), "me")).result(30), Refused)
     assert lab.start(hx.Dag.of(one)).wait(30) == {"one": 1}
 
 
@@ -424,7 +437,7 @@ def test_who_waits_when_the_lab_is_closed_is_told(store: Watched, gate: Path) ->
     lab = hx.Lab(pool="inline", store=store)
     run = lab.start(holding(gate))
     waiting = run.feed.until(lambda state: state.over)
-    doors = lab.doors
+    doors = connection_of(lab).client
     lab.close()
     assert "lab.attach(run_id) resumes" in str(waiting.exception(30))
     assert "the lab is closed" in str(doors.command(run.id, ms.Pause(time.time(), "me")).exception(30))
@@ -490,7 +503,7 @@ def test_closing_leaves_no_task_no_thread_and_no_warning(
 def test_a_run_that_is_over_costs_the_controller_no_work(lab: hx.Lab) -> None:
     for _ in range(5):
         lab.start(hx.Dag.of(one, two)).wait(30)
-    controller = lab.doors
+    controller = connection_of(lab).client
     assert controller.runs() == ()
     assert not controller.desk._queues
     pool = controller._pool

@@ -32,6 +32,7 @@ from hexdag_lab.core.base.errors import PoolUnavailable
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.machine.messages import Started, Succeeded
 from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.pickling.ship import pack
 from hexdag_lab.runtime.pools.dask.pool import DaskPool
 from hexdag_lab.runtime.pools.local.cluster import OwnCluster
@@ -126,7 +127,7 @@ def test_nothing_is_left_of_a_lab_that_was_closed(forks: bool, tmp_path: Path, m
     with hx.Lab(pool="dask", store="memory://", workers=2) as lab:
         assert lab.start(hx.Dag.of(one, two)).wait(30) == CHAIN
         assert list(tmp_path.iterdir())
-        pids = lab.doors._pool._connection._own.pids()
+        pids = connection_of(lab).client._pool._connection._own.pids()
         shown = [{process.name(), *process.cmdline()} for process in map(psutil.Process, pids.values())]
     assert len(pids) == 3
     known = sorted(word for words in shown for word in words if word in ("dask-scheduler", "dask-worker"))
@@ -198,7 +199,7 @@ def test_a_pool_can_be_closed_at_any_moment_of_its_looks_at_the_cluster(monkeypa
 @pytest.mark.slow
 def test_a_lab_can_be_closed_while_its_cluster_comes_up() -> None:
     lab = hx.Lab(pool="dask", store="memory://", workers=1)
-    own = lab.doors._pool._connection._own
+    own = connection_of(lab).client._pool._connection._own
     pids = until(lambda: own.pids() if len(own.pids()) == 2 else None)
     lab.close()
     assert not any(alive(pid) for pid in pids.values())
@@ -223,7 +224,7 @@ OWNER = """
     import hexdag_lab as hx
     lab = hx.Lab(pool="dask", store="memory://", workers=2)
     lab.start(hx.Dag.of(hx.NodeSpec("one", lambda: 1))).wait(60)
-    own = lab.doors._pool._connection._own
+    own = connection_of(lab).client._pool._connection._own
     if sys.argv[1] == "fork" and os.fork() == 0:
         time.sleep(60)  # holds the other end of the children's standard input
     print(json.dumps({"pids": list(own.pids().values()), "directory": str(own._directory)}), flush=True)

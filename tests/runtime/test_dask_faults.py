@@ -13,6 +13,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.base.errors import RunFailed
+from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.runtime.pools.dask import pool as dask_pool
 from hexdag_lab.runtime.pools.local.cluster import OwnCluster
 from tests.runtime.kit import alive, executions, open_gate, pass_gate, pids, ran, until
@@ -33,7 +34,7 @@ def _whole(dask_lab: hx.Lab) -> None:
 
 
 def cluster(lab: hx.Lab) -> OwnCluster:
-    own: OwnCluster = lab.doors._pool._connection._own
+    own: OwnCluster = connection_of(lab).client._pool._connection._own
     return own
 
 
@@ -215,7 +216,7 @@ def test_when_the_process_that_begins_the_others_is_killed_they_end_and_all_come
 def test_an_attempt_whose_report_was_lost_is_tried_again(
     dask_lab: hx.Lab, witness: Path, gate: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    pool = dask_lab.doors._pool
+    pool = connection_of(dask_lab).client._pool
     monkeypatch.setattr(dask_pool, "REPORT_TIMEOUT", 0.2)
     deaf: list[Any] = []
     monkeypatch.setitem(pool._connection._client._event_handlers, pool._topic, deaf.append)
@@ -235,7 +236,7 @@ def test_nothing_is_held_for_runs_that_are_over(dask_lab: hx.Lab, witness: Path,
         node(after, witness, gate).after("held"),
     ]
     dask_lab.start(hx.Dag.of(*specs)).wait(30)
-    pool = dask_lab.doors._pool
+    pool = connection_of(dask_lab).client._pool
     until(lambda: not {run for run, node, _ in pool._attempts.needed if node != "array"})
     until(lambda: len(pool._attempts.needed) <= 2, "only results that were not to be kept")
     assert not pool._versions.runs

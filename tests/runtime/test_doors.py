@@ -21,6 +21,7 @@ from hexdag_lab.core.base.errors import HexdagError, Refused, SchemaError, Store
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.lab import waiting
+from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.runtime import follower
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.leader import commands
@@ -293,9 +294,11 @@ def test_a_command_for_a_run_that_nobody_leads_counts_when_somebody_does(url: st
     with hx.Lab(pool="inline", store=url) as lab:
         lab.start(hx.Dag.of(hx.NodeSpec("held", held, params={"gate": str(gate)})), run_id="left")
     with hx.Lab(pool="inline", store=url) as lab:  # leads, but not that run
-        id_, row = store_schema.pack_command("left", ms.Pause(time.time(), lab.owner.id), lab.shipping.key)
+        id_, row = store_schema.pack_command(
+            "left", ms.Pause(time.time(), lab.owner.id), connection_of(lab).shipping.key
+        )
         lab._connection.run(lab._connection.store.commit(append={store_schema.INBOX: [row]}))
-        until(lambda: lab.doors._consumer.heard == 1)
+        until(lambda: connection_of(lab).client._consumer.heard == 1)
         assert lab._connection.run(lab._connection.store.get(store_schema.reply_key(id_))) is None
         run = lab.attach("left")
         until(lambda: run.status == "PAUSED")
@@ -327,7 +330,9 @@ def test_answered_commands_are_deleted_and_others_wait(
 
         def sent(*runs: str) -> None:
             pause = ms.Pause(time.time(), lab.owner.id)
-            ids, rows = zip(*(store_schema.pack_command(run, pause, lab.shipping.key) for run in runs), strict=True)
+            ids, rows = zip(
+                *(store_schema.pack_command(run, pause, connection_of(lab).shipping.key) for run in runs), strict=True
+            )
             answers.extend(store_schema.reply_key(id_) for id_ in ids)
             nobodys = json.dumps({"mac": "", "body": json.dumps({"id": "me", "run": "led", "message": "{}"})}).encode()
             lab._connection.run(lab._connection.store.commit(append={store_schema.INBOX: [b"damaged", nobodys, *rows]}))
@@ -355,8 +360,11 @@ def test_an_answer_stays_as_long_as_its_command(monkeypatch: pytest.MonkeyPatch,
     store = MemoryStore()
     with hx.Lab(pool="inline", store=store) as lab:
         lab.start(hx.Dag.of(hx.NodeSpec("held", held, params={"gate": str(tmp_path / "gate")})), run_id="led")
-        consumer, do = lab.doors._consumer, lab._connection.run
-        sent = [store_schema.pack_command("led", ms.Pause(time.time(), lab.owner.id), lab.shipping.key) for _ in "123"]
+        consumer, do = connection_of(lab).client._consumer, lab._connection.run
+        sent = [
+            store_schema.pack_command("led", ms.Pause(time.time(), lab.owner.id), connection_of(lab).shipping.key)
+            for _ in "123"
+        ]
         do(store.commit(append={store_schema.INBOX: [row for _, row in sent]}))
         until(lambda: consumer.offset == 3)
 
@@ -378,7 +386,7 @@ def test_a_command_that_nobody_answers_says_so(url: str, monkeypatch: pytest.Mon
     with hx.Lab(pool="inline", store=url) as lab:
         lab.start(hx.Dag.of(hx.NodeSpec("held", held, params={"gate": str(tmp_path / "gate")})), run_id="left")
     with hx.Lab(pool="inline", store=url), apart(url) as other:
-        answer = other.doors.command("left", ms.Pause(time.time(), other.owner.id))
+        answer = connection_of(other).client.command("left", ms.Pause(time.time(), other.owner.id))
         with pytest.raises(StoreUnavailable, match=r"no answer within .*counts when the run is continued"):
             answer.result(30)
     open_gate(tmp_path / "gate")
@@ -390,7 +398,7 @@ def test_a_journal_that_cannot_be_read_is_told_to_who_waits(url: str) -> None:
             lab._connection.store.commit(append={store_schema.journal("odd"): [b'{"!": "FromTheFuture"}']})
         )
         with pytest.raises(SchemaError, match="FromTheFuture"):
-            other.doors.feed("odd").until(lambda state: state.over).result(30)
+            connection_of(other).client.feed("odd").until(lambda state: state.over).result(30)
 
 
 def test_who_follows_is_told_when_the_lab_is_closed(url: str, tmp_path: Path) -> None:
@@ -398,7 +406,7 @@ def test_who_follows_is_told_when_the_lab_is_closed(url: str, tmp_path: Path) ->
         run = lab.start(hx.Dag.of(hx.NodeSpec("held", held, params={"gate": str(tmp_path / "gate")})))
         other = apart(url)
         waiting = other.attach(run.id).feed.until(lambda state: state.over)
-        doors = other.doors
+        doors = connection_of(other).client
         other.close()
         assert "the lab is closed" in str(waiting.exception(30))
         assert "the lab is closed" in str(doors.command(run.id, ms.Pause(time.time(), "me")).exception(30))

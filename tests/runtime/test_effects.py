@@ -12,6 +12,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.blobs import FileBlobs
 from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.runtime.leader.effect_handlers import RunQueues
 from hexdag_lab.runtime.pools.inline import InlinePool
 from tests.runtime.kit import PATIENCE, open_gate, pass_gate, until
@@ -132,7 +133,7 @@ def cancelled_while_its_cache_is_read(lab, blobs, gate):
     """The answer to who cancels a run; it waits for a stopped blob store."""
     lab.start(CACHED).wait(PATIENCE)
     dag = hx.Dag.of(hx.NodeSpec("large", large, cache=True), hx.NodeSpec("held", held, params={"gate": str(gate)}))
-    lab.shipping.dag(dag)
+    connection_of(lab).shipping.dag(dag)
     blobs.stop()
     run = soon(lambda: lab.start(dag, run_id="again", policy="solo"))
     assert blobs.reached.wait(PATIENCE)
@@ -155,7 +156,7 @@ def test_a_ballot_does_not_wait_while_the_cache_of_another_run_is_read(lab, blob
 
 def test_a_ballot_does_not_wait_while_the_code_that_a_node_proposes_is_stored(lab, blobs, proposal):
     dag = hx.Dag.of(proposes)
-    lab.shipping.dag(dag)
+    connection_of(lab).shipping.dag(dag)
     blobs.stop()
     run = lab.start(dag, run_id="proposes")
     assert blobs.reached.wait(PATIENCE)
@@ -174,7 +175,10 @@ def test_the_effects_of_a_run_keep_their_order_and_who_cancels_can_rely_on_it(la
     assert not answer.done()
     blobs.go_on.set()
     answer.result(PATIENCE)
-    assert [what for run, what in lab.doors._pool.asked if run == "again"] == ["submit held", "withdraw held"]
+    assert [what for run, what in connection_of(lab).client._pool.asked if run == "again"] == [
+        "submit held",
+        "withdraw held",
+    ]
     open_gate(gate)
 
 
@@ -187,8 +191,8 @@ def test_closing_the_lab_waits_for_effects_that_are_under_way(blobs):
     assert blobs.reached.wait(PATIENCE)
     closing = threading.Thread(target=lab.close)
     closing.start()
-    until(lambda: lab.doors._closing)
-    assert lab.doors.broken is None
+    until(lambda: connection_of(lab).client._closing)
+    assert connection_of(lab).client.broken is None
     blobs.go_on.set()
     closing.join(PATIENCE)
     assert not closing.is_alive()
@@ -196,11 +200,13 @@ def test_closing_the_lab_waits_for_effects_that_are_under_way(blobs):
 
 def test_a_leader_that_steps_down_does_no_more_effects_and_tells_who_waits(lab, blobs, gate):
     answer = cancelled_while_its_cache_is_read(lab, blobs, gate)
-    lab._connection.thread.loop.call_soon_threadsafe(lab.doors.fail, HexdagError("another process leads"))
+    lab._connection.thread.loop.call_soon_threadsafe(
+        connection_of(lab).client.fail, HexdagError("another process leads")
+    )
     assert "another process leads" in str(answer.exception(PATIENCE))
-    until(lambda: lab.doors._down.done())
+    until(lambda: connection_of(lab).client._down.done())
     blobs.go_on.set()
-    assert ("again", "withdraw held") not in lab.doors._pool.asked
+    assert ("again", "withdraw held") not in connection_of(lab).client._pool.asked
     open_gate(gate)
 
 

@@ -116,7 +116,7 @@ def test_prints_are_there_while_the_node_runs_and_after_it(pool: str, tmp_path: 
         assert not [event for event in run.events() if "line 0" in repr(event)], "it is not in the journal"
         said = run.log()
     with hx.Lab(pool="inline", store=store, leader=False) as lab:
-        assert lab.attached(run.id).log() == said, "another process reads it, also when the run has ended"
+        assert lab.open_run(run.id).log() == said, "another process reads it, also when the run has ended"
     with hx.Lab(pool="inline", store=store) as lab:
         assert lab.attach(run.id).log() == said
 
@@ -149,7 +149,7 @@ def test_another_process_reads_what_is_said_while_the_run_goes_on(tmp_path: Path
         until(lambda: len(run.log()) == 5)
         with hx.Lab(pool="inline", store=_another(store), leader=False) as watcher:
             assert not watcher.leads
-            seen = watcher.attached(run.id)
+            seen = watcher.open_run(run.id)
             until(lambda: len(seen.log()) == 5)
             open_gate(gate)
             until(lambda: seen.status == "SUCCEEDED")

@@ -16,6 +16,7 @@ from typing import Any
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.runtime.pools.local.cluster import OwnCluster
 from tests.runtime.kit import until
 
@@ -103,7 +104,7 @@ def other_than(lab: hx.Lab, run: hx.Run) -> str:
 
 
 def pid_of(lab: hx.Lab, worker: str) -> int:
-    own: OwnCluster = lab.doors._pool._connection._own
+    own: OwnCluster = connection_of(lab).client._pool._connection._own
     return own.pids()[worker]
 
 

@@ -15,6 +15,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.base.errors import NotFinished, RunFailed
+from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.runtime.pools.dask.pool import DaskPool
 from hexdag_lab.runtime.pools.inline import InlinePool
 from hexdag_lab.runtime.pools.local.cluster import OwnCluster
@@ -46,7 +47,11 @@ def slots(lab: hx.Lab) -> int:
 def held(lab: hx.Lab) -> int:
     """Attempts that the pool still knows, but for results that are nowhere else."""
     return len(
-        [attempt for attempt in known_to(lab.doors._pool) if attempt[1].split("-")[0] not in ("only_here", "dropped")]
+        [
+            attempt
+            for attempt in known_to(connection_of(lab).client._pool)
+            if attempt[1].split("-")[0] not in ("only_here", "dropped")
+        ]
     )
 
 
@@ -403,7 +408,7 @@ def test_a_lost_result_is_made_again(two_slot_lab: hx.Lab, witness: Path, gate: 
     run = two_slot_lab.start(hx.Dag.of(spec, hx.NodeSpec("holds", pass_gate, params={"gate": str(gate)})))
     until(lambda: run.nodes["dropped"].state == "SUCCEEDED")
     fence = run.view.state.nodes["dropped"].fence
-    two_slot_lab._connection.run(two_slot_lab.doors._pool.forget(run.id, [("dropped", fence)]))
+    two_slot_lab._connection.run(connection_of(two_slot_lab).client._pool.forget(run.id, [("dropped", fence)]))
     with pytest.raises(NotFinished, match="dropped is no longer in the pool"):
         run.result("dropped")
     run.propose(hx.Changeset.on(run.dag).add_node(hx.NodeSpec("summed", summed).after("dropped"))).wait(30)

@@ -19,6 +19,7 @@ import hexdag_lab as hx
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.run import Claim
+from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.ports import CommitRefused
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.leader import locks
@@ -104,13 +105,16 @@ def test_who_waits_says_for_whom_and_goes_in_when_the_section_is_free(lab: hx.La
 def test_a_lease_is_given_back_however_the_attempt_ends(lab: hx.Lab, tmp_path: Path, end: str) -> None:
     run = lab.start(hx.Dag.of(gated("first", tmp_path, "go", fails=end == "failure")))
     until(lambda: run.nodes["first"].state == "RUNNING")
-    holder = lab.in_store(lambda store: store.holder(store_schema.section("warehouse")))
+    holder = connection_of(lab).in_store(lambda store: store.holder(store_schema.section("warehouse")))
     assert holder.endswith(f":{run.id}/first")
     if end == "cancel":
         run.cancel()
     open_gate(tmp_path / "go")
     until(lambda: run.status != "RUNNING")
-    until(lambda: lab.in_store(lambda store: store.holder(store_schema.section("warehouse"))) is None, "it is free")
+    until(
+        lambda: connection_of(lab).in_store(lambda store: store.holder(store_schema.section("warehouse"))) is None,
+        "it is free",
+    )
 
 
 def test_a_result_is_refused_in_its_commit_when_somebody_else_has_held_the_lease(lab: hx.Lab, tmp_path: Path) -> None:
@@ -126,7 +130,7 @@ def test_a_result_is_refused_in_its_commit_when_somebody_else_has_held_the_lease
         await store.commit(puts={name: b"another lab"}, fence=lease)
         await store.release(lease)
 
-    lab.in_store(intrude)
+    connection_of(lab).in_store(intrude)
     open_gate(tmp_path / "go")
     assert run.wait(30) == {"first": 1}
     assert executions(witness)["held"] == 2, "what the first attempt gave did not count"

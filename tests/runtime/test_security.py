@@ -20,6 +20,7 @@ import hexdag_lab as hx
 from hexdag_lab.core.base.errors import NotAllowed, Refused, RunFailed, SchemaError, StoreUnavailable
 from hexdag_lab.core.base.serial import dumps, loads
 from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.journal.hmac_key import HmacKey
 from tests.runtime.kit import open_gate, pass_gate, until
@@ -153,7 +154,7 @@ def test_code_that_was_changed_among_the_blobs_is_refused_and_named(url: str, ho
 def test_code_that_does_not_carry_the_labs_key_is_not_run(url: str, tmp_path: Path) -> None:
     with hx.Lab(pool="inline", store=url) as lab:
         data = b"hexdag-code-1\n3.11\n" + pickle.dumps(Deadly(tmp_path / "ran"))
-        digest = lab.shipping.accept(data)
+        digest = connection_of(lab).shipping.accept(data)
         spec = hx.NodeSpec("alien", one).but(fn=None, code=hx.NodeSpec("alien", one).code, blob=f"{digest}.{'0' * 64}")
         with pytest.raises(
             RunFailed, match="alien: NotAllowed: this code is not signed with the lab's key, so it is not run"
@@ -220,7 +221,9 @@ def test_a_command_without_the_labs_key_is_refused_and_its_sender_is_told(url: s
 def test_rubbish_in_the_inbox_stops_nothing(url: str, tmp_path: Path, row: bytes) -> None:
     with hx.Lab(pool="inline", store=url) as lab:
         sent(lab, row)
-        _, good = store_schema.pack_command("run-1", ms.Pause(time.time(), lab.owner.id), lab.shipping.key)
+        _, good = store_schema.pack_command(
+            "run-1", ms.Pause(time.time(), lab.owner.id), connection_of(lab).shipping.key
+        )
         run = lab.start(hx.Dag.of(hx.NodeSpec("held", held, params={"gate": str(tmp_path / "gate")})), run_id="run-1")
         sent(lab, good)
         until(lambda: run.status == "PAUSED")
@@ -228,7 +231,7 @@ def test_rubbish_in_the_inbox_stops_nothing(url: str, tmp_path: Path, row: bytes
         open_gate(tmp_path / "gate")
         run.wait(30)
     with hx.Lab(pool="inline", store=url) as lab:  # nor is it read again
-        assert lab.doors._consumer.offset == 2
+        assert connection_of(lab).client._consumer.offset == 2
 
 
 def test_a_command_whose_text_was_changed_is_refused() -> None:

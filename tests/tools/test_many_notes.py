@@ -1,9 +1,8 @@
-"""After many notes, a node's replays are no longer journaled one by one. Nothing else changes."""
+"""After a note, a node's replays are not journaled one by one. Nothing else changes."""
 
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.core.machine.steps import repeats
 from tests.tools.desk import (
     ME,
     chat,
@@ -21,11 +20,6 @@ from tests.tools.desk import (
 )
 
 pytestmark = pytest.mark.filterwarnings("error:.*has ended without")
-
-
-@pytest.fixture(autouse=True)
-def _from_the_first_note(monkeypatch):
-    monkeypatch.setattr(repeats, "MAX_RECORDED_RESTARTS", 0)
 
 
 def notes():

@@ -10,6 +10,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.replica.copies import Copy
+from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.views.model import drafts
 from hexdag_lab.views.notebook.widget import DraftWidget
@@ -135,6 +136,6 @@ def test_a_new_draft_appears_on_the_page(lab: hx.Lab, look: Any) -> None:
 def test_a_draft_that_cannot_be_read_says_so_and_the_others_are_shown(lab: hx.Lab, look: Any, draft: Any) -> None:
     lab.draft("other", of=hx.Dag.of(load))
     screen = look("marie")
-    lab.in_store(lambda store: store.commit(append={store_schema.draft("next"): [b"nonsense"]}))
+    connection_of(lab).in_store(lambda store: store.commit(append={store_schema.draft("next"): [b"nonsense"]}))
     until(lambda: "not a message of a draft" in drafts_of(screen)["next"].get("error", ""))
     assert "other" in drafts_of(screen)

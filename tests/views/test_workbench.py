@@ -437,11 +437,10 @@ def test_versions_runs_and_nodes_of_the_same_name_can_be_compared(lab: hx.Lab, r
     screen.bench.stop()
 
 
-@pytest.mark.parametrize("former", ["Inbox", "Proposals", "Versions", "Events"])
-def test_addresses_of_earlier_releases_open_the_page_that_has_it_now(lab: hx.Lab, run: hx.Run, former: str) -> None:
-    screen = Screen(lab, run=run.id, page=former)
+def test_an_address_with_an_unknown_page_opens_the_run(lab: hx.Lab, run: hx.Run) -> None:
+    screen = Screen(lab, run=run.id, page="Proposals")
     until(lambda: "place" in screen.parts)
-    assert screen.parts["place"]["page"] == ("Decide" if former == "Inbox" else "Run")
+    assert screen.parts["place"]["page"] == "Run"
     screen.bench.stop()
 
 

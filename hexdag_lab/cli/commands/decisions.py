@@ -94,7 +94,7 @@ def add(commands: Commands) -> None:
 def _vote(options: argparse.Namespace) -> None:
     with watched(options.store) as lab:
         if options.key:
-            lab.keys.hold(options.by or lab.owner.id, options.key)
+            connection_of(lab).keys.hold(options.by or lab.owner.id, options.key)
         if (options.set or options.edit) and ("," in options.proposal or choice_of(options.choice) != "approve"):
             raise ValueError("--set and --edit go with the approval of one call: hexdag-lab vote ID approve --set …")
         if "," in options.proposal:
@@ -191,7 +191,7 @@ def _test(options: argparse.Namespace) -> None:
 def _answer(options: argparse.Namespace) -> None:
     with watched(options.store) as lab:
         if options.key:
-            lab.keys.hold(options.by or lab.owner.id, options.key)
+            connection_of(lab).keys.hold(options.by or lab.owner.id, options.key)
         if options.all and options.result:
             raise ValueError("a result belongs to one call; leave out --all or --result")
         others = _with_same_cause(lab, options.question) if options.all else []

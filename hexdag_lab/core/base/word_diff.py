@@ -239,6 +239,3 @@ def _cut_end(stretches: tuple[LineSegment, ...], width: int, length: Callable[[s
         if text != stretch.text:
             return (*shown, LineSegment("…", False))
     return tuple(shown)
-
-
-Stretch = LineSegment  # its name until 0.8

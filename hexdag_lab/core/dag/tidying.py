@@ -46,10 +46,6 @@ class Tidying(NamedTuple):
         """Whether the user's model stays beside the new one."""
         return bool(self.moved or self.repeated)
 
-    @property
-    def keeps_hers(self) -> bool:  # its name until 0.8
-        return self.keeps_user_model
-
     def undo(self) -> Tidying:
         """Return it without its edits."""
         unedited = self._replace(edits={}, names={}, keys={}, moved=(), repeated=())

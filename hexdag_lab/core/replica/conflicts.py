@@ -23,9 +23,6 @@ class DraftIntent(NamedTuple):
     shown: bool
 
 
-Intent = DraftIntent  # its name up to 0.9
-
-
 class Resolution(NamedTuple):
     """A way to resolve a conflict: new values for keys. `saw`: the writes that it is based on. It becomes invalid if
     someone else writes to these keys."""

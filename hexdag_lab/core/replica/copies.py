@@ -62,6 +62,3 @@ def _copy(replica: Replica, name: str, told: CopyStatus | None, last: Write | No
 
 def _held_by_people(names: Iterable[str]) -> list[str]:
     return [name for name in names if not name.startswith(AUTHORS)]
-
-
-Told = CopyStatus  # its name until 0.8

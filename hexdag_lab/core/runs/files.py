@@ -70,6 +70,3 @@ class LabLocation(NamedTuple):
     host: str = ""
     home: str = ""
     own: tuple[str, ...] = ()
-
-
-Site = LabLocation  # its name until 0.8

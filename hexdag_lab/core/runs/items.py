@@ -314,6 +314,3 @@ def _appended(batches: tuple[ValueRef, ...], batch: ValueRef | None) -> tuple[Va
     if batch is None:
         return batches
     return (*batches, batch)
-
-
-Each = MapInstructions  # its name until 0.8

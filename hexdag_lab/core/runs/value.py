@@ -54,6 +54,3 @@ def _to_data(ref: ValueRef) -> dict[str, Any]:
 
 # Journals keep the tag that it was released with.
 register(ValueRef, "Kept", _to_data, lambda data: ValueRef(*decode(data["v"])))
-
-
-Kept = ValueRef  # its name until 0.8

@@ -531,6 +531,3 @@ class ProposalIds:
             yield free_id
         finally:
             self._in_use.remove(free_id)
-
-
-Waits = BallotSaved  # its name until 0.8

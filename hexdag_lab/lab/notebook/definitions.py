@@ -264,6 +264,3 @@ def _nodes_in(value: object, depth: int) -> list[AnyNode]:
         return [node for item in list(items) for node in _nodes_in(item, depth - 1)]
     except RuntimeError:  # another thread changes it, so it holds data
         return []
-
-
-Defined = DefinedNode  # its name until 0.8

@@ -259,6 +259,3 @@ def _conflict(file: str, what: str, line: str = "") -> Refused:
         first = masked_code(line).partition("\n")[0]
         text += f" at `{shortened(safe_line(first), MAX_QUOTE_LENGTH)}`"
     return Refused(text, rule="pull-conflict", fix="undo that edit and pull again, or copy the change by hand")
-
-
-with_her_edits = with_user_edits  # its name until 0.8

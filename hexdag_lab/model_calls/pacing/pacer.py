@@ -226,6 +226,3 @@ def _release(call: PacedCall, order: SendOrder | RetriesStopped) -> None:
         call.order.set_exception(order)
     else:
         call.order.set_result(order)
-
-
-PaceableTicket = PaceableHandle  # its name until 0.8

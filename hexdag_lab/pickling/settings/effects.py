@@ -322,6 +322,3 @@ def _last_name(node: ast.AST) -> str:
         case ast.Name(name) | ast.Attribute(attr=name) | ast.Subscript(slice=ast.Constant(str(name))):
             return name
     return ""
-
-
-Chain = VariablePath  # its name until 0.8

@@ -751,6 +751,3 @@ async def _once_there(ask: Callable[[], Awaitable[T]]) -> T:
 
 async def _awaited(value: Any) -> Any:
     return await value
-
-
-Functions = AgentFunctions  # its name until 0.8

@@ -442,9 +442,7 @@ def _of_study(
 def linked(notice: Notice, address: str) -> Notice:
     """A notice with a link to its subject. `address`: that of a dashboard. Opening the link decides nothing."""
     parts = urlsplit(address)
-    page = "Proposals" if notice.is_among(DECISIONS) else "Run"
-    if notice.topic:
-        page = "Decide"
+    page = "Decide" if notice.topic else "Run"
     where = {"run": notice.body["run"], "page": page, "for": notice.body["person"]}
     query = urlencode({**dict(parse_qsl(parts.query)), **where})
     return notice._replace(body={**notice.body, "link": urlunsplit(parts._replace(query=query))})

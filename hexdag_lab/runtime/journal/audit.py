@@ -760,6 +760,3 @@ def _fitted_on_approval(proposal: Proposal, state: RunState) -> bytes | None:
 
 def _rows(first: int, last: int) -> str:
     return f"row {first} is" if first == last else f"rows {first}-{last} are"
-
-
-Finding, Report = AuditFinding, AuditReport  # their released names

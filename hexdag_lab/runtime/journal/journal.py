@@ -338,6 +338,3 @@ class EventHistory(Sequence[AnyEvent]):
             if self.unread and self._read is not None:
                 self._older, self.unread = self._read(), 0
         return self._older
-
-
-Past = EventHistory  # its name until 0.8

@@ -184,6 +184,3 @@ class Timers:
         seconds_until_allowed = self._last_ticks.get(run, -inf) + TICK_EVERY - time.monotonic()
         seconds_until_due = due_time - self._run_time(run, state)
         return max(seconds_until_due, seconds_until_allowed)
-
-
-Item = InboxItem  # its name until 0.8

@@ -364,6 +364,3 @@ async def tell_health(store: Store, rows: Sequence[Worker], lease: Lease | None)
 async def health(store: Store) -> list[Worker]:
     """The workers of the leader; none if there is no leader, or a new one has not written them yet."""
     return await said_by_leader(store, store_schema.WORKERS)
-
-
-Lead = LeaderLease  # its name until 0.8

@@ -223,7 +223,3 @@ class OpenScreen(Protocol):
 
     def stop(self) -> None:
         """End the updates, because the page is closed."""
-
-
-Bench = OpenScreen  # its name until 0.8
-Gone = PageClosed  # its name until 0.8

@@ -52,8 +52,6 @@ WHILE_RUNNING = 0.4  #: seconds between two looks at the lab while the file on t
 FIRST_WITHIN = 1.2  #: seconds that a page waits for its first messages; then it is sent without them
 PAGES = ("Decide", "Run", "Studies", "Runs", "Compare", "Agents", "Workers", "Drafts")
 REVIEW = "Review"  #: the page of one proposal, which the navigation does not list
-#: the pages of earlier releases, whose addresses people have kept
-FORMER = {"Inbox": "Decide", "Proposals": "Run", "Versions": "Run", "Events": "Run"}
 ORPHANED = (
     "Run {0} has no leader, so its nodes do not run. A vote is saved, and counts if the run continues within "
     f"{LIFETIME // 60} minutes. To continue it: hexdag-lab attach {{0}}"
@@ -133,7 +131,9 @@ class Workbench:
         self._conversations = Conversations(
             self._run_named, self.user.viewer, self._send, may_rewind=scope is None, only_of_calls=scope is not None
         )
-        self._place = place._replace(page=FORMER.get(place.page, place.page))
+        self._place = place
+        if place.page not in ("", *PAGES, REVIEW):  # an address may be mistyped, or come from an old message
+            self._place = place._replace(page="Run")
         self._run: RunScreen | None = None
         self._rows: Sequence[RunRow] = ()
         self._shown: dict[str, Any] = {}

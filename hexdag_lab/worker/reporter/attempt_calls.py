@@ -820,6 +820,3 @@ def _release_caller(call: _Replayed | _Ended) -> None:
         call.handle.decision.set_result(call.response)
     else:
         call.recorded.set_result(None)
-
-
-AttemptTicket = AttemptCallHandle  # its name until 0.8

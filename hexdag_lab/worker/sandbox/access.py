@@ -245,6 +245,3 @@ def _read_rules(path: str, hidden: frozenset[str], above_hidden: set[str]) -> It
                 yield from _read_rules(entry.path, hidden, above_hidden)
     else:
         yield PathRule(path, READ)
-
-
-Readable = ReadablePaths  # its name until 0.8

@@ -447,6 +447,3 @@ class StepScope:
 def current_scope() -> StepScope | None:
     scope = current_steps()
     return scope if isinstance(scope, StepScope) else None
-
-
-Suspend = AttemptSuspended  # its name until 0.8

@@ -11,6 +11,7 @@ from hexdag_lab.agents.prompt_context import node_line
 from hexdag_lab.core.dag.code_change import same_graph
 from hexdag_lab.core.dag.tasks import task_of, tasks_for
 from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.lab.lab import connection_of
 from tests.cli.conftest import Shell
 from tests.runtime.kit import until
 
@@ -81,7 +82,7 @@ def test_it_outlives_its_agent_a_restart_gc_and_an_export(serve, tmp_path):
 
 def test_its_code_runs_and_can_be_edited_although_its_agent_has_left(lab, serve):
     run, _ = answered(lab, serve)
-    lab.command(run.id, ms.Leave(time.time(), "analyst", "dana"))
+    connection_of(lab).command(run.id, ms.Leave(time.time(), "analyst", "dana"))
     run.rerun("answer")
     assert run.wait(120)["answer"] == 6
     run.edit(code={"answer": LARGEST})

@@ -3,6 +3,7 @@
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.testing.endpoint import ToolCall
 from tests.agents.computing.kit import COMPUTES, add_analyst, python, sales_of
 from tests.cli.conftest import Shell
@@ -25,7 +26,7 @@ def text_of(letter, *, draws=False):
 
 
 def letters_on_disk(lab):
-    blobs = lab.shipping.blobs
+    blobs = connection_of(lab).shipping.blobs
     starts = (blobs.get(blob.sha256)[-SIZE // 2 :][:1].decode() for blob in blobs.listed() if blob.size > 2 * SIZE)
     return "".join(sorted(starts))
 

@@ -16,6 +16,7 @@ import hexdag_lab as hx
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.votes.ballot import Choice
 from hexdag_lab.core.votes.signed import canonical_text
+from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.lab.tools.storage_admin import audit
 from hexdag_lab.runtime.journal.agent_keys import Keys, good, public_half, sign
 from hexdag_lab.runtime.journal.hmac_key import make_secret
@@ -94,14 +95,14 @@ def test_a_ballot_that_was_seen_in_the_journal_cannot_be_cast_again(lab: hx.Lab,
     p.vote("marie", "abstain")
     again = ms.CastBallot(time.time(), p.id, "marie", seen.choice, seen.reason, seen.via, proof=seen.proof)
     with pytest.raises(hx.NotAllowed, match="has already been used") as refused:
-        lab.command(run.id, again)
+        connection_of(lab).command(run.id, again)
     assert refused.value.rule == "replayed"
     with pytest.raises(hx.NotAllowed) as refused:
-        lab.command(run.id, replace(again, choice=Choice.REJECT))
+        connection_of(lab).command(run.id, replace(again, choice=Choice.REJECT))
     assert refused.value.rule == "signed-edited"
     q = run.propose(change(run, "other"), by="eve")
     with pytest.raises(hx.NotAllowed) as refused:
-        lab.command(run.id, replace(again, proposal=q.id))
+        connection_of(lab).command(run.id, replace(again, proposal=q.id))
     assert refused.value.rule == "signed-elsewhere"
     assert p.tally.ballots[0].choice == "abstain"
     assert q.tally.ballots == ()
@@ -136,7 +137,7 @@ def test_an_agent_with_its_own_key_counts_only_with_its_signature(lab: hx.Lab, s
     elsewhere = Keys()
     elsewhere._secrets["critic"] = ELSEWHERE
     ballot = ms.CastBallot(time.time(), p.id, "critic", Choice.APPROVE, "from afar", "key")
-    lab.command(run.id, elsewhere.signed(run.view.state, ballot))
+    connection_of(lab).command(run.id, elsewhere.signed(run.view.state, ballot))
     assert p.state == "APPLIED"
     assert proofs(p)["critic"].key == public_half(ELSEWHERE)
 
@@ -205,18 +206,18 @@ def test_a_counter_that_another_process_has_overtaken_is_raised_and_the_vote_cou
     with hx.Lab(store=store(tmp_path), owner="dana", leader=False) as lab:
         run = lab.attach("run-1")
         run.propose(change(run, "one"), by="critic").vote("dana", "approve")
-        signed, counters = lab.keys.signed, list[int]()
+        signed, counters = connection_of(lab).keys.signed, list[int]()
 
         def overtaken(state: Any, message: Any) -> Any:
             made = signed(state, message)
             if not counters:  # as if the vote before were not known here, and the clock far behind
                 text = canonical_text({**made.proof.claims, "counter": 1})
-                made = replace(made, proof=sign(lab.keys._secrets["dana"], text))
+                made = replace(made, proof=sign(connection_of(lab).keys._secrets["dana"], text))
             counters.append(made.proof.counter)
             return made
 
         p = run.propose(change(run, "two"), by="critic")
-        monkeypatch.setattr(lab.keys, "signed", overtaken)
+        monkeypatch.setattr(connection_of(lab).keys, "signed", overtaken)
         p.vote("dana", "approve")
         assert p.state == "APPLIED"
         assert counters == [1, p.tally.ballots[0].proof.counter], "the first was refused"
@@ -261,11 +262,11 @@ from hexdag_lab.runtime.journal.hmac_key import HmacKey
 
 store, proposal, right, wrong = sys.argv[1:]
 with hx.Lab(store=store, owner="dana", leader=False) as lab:
-    lab.shipping.key = HmacKey()  # as on a host that has no copy of the lab's
+    connection_of(lab).shipping.key = HmacKey()  # as on a host that has no copy of the lab's
     p = lab.proposal(proposal)
     for key in (None, wrong, right):
         if key:
-            lab.keys.hold("critic", key)
+            connection_of(lab).keys.hold("critic", key)
         try:
             p.vote("critic", "approve", "from afar", via="key")
             print(p.state)

@@ -12,6 +12,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.core.base.serial import loads
 from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.runtime.journal import store_schema
 from tests.lab import gates
 from tests.lab.conftest import fit, held, load, report, until
@@ -143,7 +144,7 @@ def test_until_it_has_voted_an_agent_sees_turnout_only(lab: hx.Lab) -> None:
 
     def second(context: Any) -> bool:
         until(lambda: context.run.seq and len(lab.proposal(context.proposal.id).tally.ballots))
-        now = lab.attached(context.run.id).view.seen_by("second").proposals[context.proposal.id]
+        now = lab.open_run(context.run.id).view.seen_by("second").proposals[context.proposal.id]
         seen.append((now.tally.text, [(b.voter, b.choice, b.reason) for b in now.tally.ballots], now.feedback))
         return True
 
@@ -174,7 +175,7 @@ def test_what_another_process_judges_counts_though_its_run_rests_and_nobody_has_
         p = decided(lab, more, "reject")
     with hx.Lab(pool="inline", store=store, owner="dana") as lab:
         message = ms.Judge(time.time(), p.id, "dana", True, "from afar")
-        _, data = store_schema.pack_command("run-1", message, lab.shipping.key)
+        _, data = store_schema.pack_command("run-1", message, connection_of(lab).shipping.key)
         lab._connection.run(lab._connection.store.commit(append={store_schema.INBOX: [data]}))
         until(lambda: lab.trust("yes").evidence)
         assert lab.trust("yes").evidence[0].why == "approved, and dana calls it good: from afar"

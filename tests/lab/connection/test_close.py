@@ -16,6 +16,7 @@ from hexdag_lab.lab import waiting
 from hexdag_lab.lab.connection.connect import LeaderOptions
 from hexdag_lab.lab.connection.registry import Announcement
 from hexdag_lab.lab.connection.service import Service
+from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.pools import inline
 from hexdag_lab.serialization.values import INLINE
@@ -50,7 +51,7 @@ def test_large_results_are_there_after_the_lab_was_closed(url, pool):
 @pytest.mark.slow
 def test_what_no_worker_writes_is_kept_by_the_process_that_leads(url):
     with hx.Lab(pool="inline", store=url) as lab:
-        lab.doors._pool.blobs = None  # as where workers do not reach the lab's blobs
+        connection_of(lab).client._pool.blobs = None  # as where workers do not reach the lab's blobs
         run = lab.start(LARGE)
         run.wait(PATIENCE)
         assert not any(node.kept for node in run.nodes.values())

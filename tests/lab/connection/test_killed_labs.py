@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.runtime.pools.local.cluster import OwnCluster
 from tests.lab.conftest import until
 
@@ -61,7 +62,10 @@ def test_the_next_lab_removes_the_folders_of_a_killed_one_only(tmp_path: Path, m
     with hx.Lab(pool="inline", store="memory://") as one:
         until(lambda: not left.exists())
         with hx.Lab(pool="inline", store="memory://") as other:
-            assert {one.shipping.blobs.put(b"x"), other.shipping.blobs.put(b"x")}  # both still have theirs
+            assert {
+                connection_of(one).shipping.blobs.put(b"x"),
+                connection_of(other).shipping.blobs.put(b"x"),
+            }  # both still have theirs
             assert len(list(tmp_path.glob("hexdag-lab-*"))) == 2
     assert list(tmp_path.glob("hexdag-*")) == [strange]
 

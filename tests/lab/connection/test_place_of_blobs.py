@@ -14,6 +14,7 @@ from hexdag_lab.blobs import FileBlobs
 from hexdag_lab.cli import main
 from hexdag_lab.lab.connection import blob_place, registry
 from hexdag_lab.lab.connection.launch import Launch
+from hexdag_lab.lab.lab import connection_of
 from tests.runtime.kit import until
 
 
@@ -37,31 +38,35 @@ def led(url, tmp_path):
 
 def test_who_names_none_uses_those_of_the_leader(led, url):
     with warnings.catch_warnings(action="error"), client(url) as lab:
-        assert lab.shipping.blobs.url == led.shipping.blobs.url
+        assert connection_of(lab).shipping.blobs.url == connection_of(led).shipping.blobs.url
 
 
 def test_who_names_others_is_warned(led, url, tmp_path):
     warned = pytest.warns(UserWarning, match="keeps large values at .*/elsewhere, but this process uses .*/mine")
     with warned, client(url, blobs=tmp_path / "mine") as lab:
-        assert lab.shipping.blobs.url.endswith("/mine")
+        assert connection_of(lab).shipping.blobs.url.endswith("/mine")
 
 
 def test_a_place_that_nobody_with_the_labs_key_has_written_is_not_used(led, url, tmp_path):
-    known = led.in_store(lambda store: store.get("blobs"))
-    led.in_store(lambda store: store.commit(puts={"blobs": known.data.replace(b"elsewhere", b"theirs")}))
+    known = connection_of(led).in_store(lambda store: store.get("blobs"))
+    connection_of(led).in_store(lambda store: store.commit(puts={"blobs": known.data.replace(b"elsewhere", b"theirs")}))
     with client(url) as lab:
-        assert lab.shipping.blobs.url == f"file://{tmp_path}/blobs"
+        assert connection_of(lab).shipping.blobs.url == f"file://{tmp_path}/blobs"
 
 
 def test_the_next_leader_takes_the_place_from_the_store(led, url, tmp_path):
     led.close()
     with hx.Lab(pool="inline", store=url) as lab, client(url) as other:
-        assert lab.shipping.blobs.url == other.shipping.blobs.url == f"file://{tmp_path}/elsewhere"
+        assert (
+            connection_of(lab).shipping.blobs.url
+            == connection_of(other).shipping.blobs.url
+            == f"file://{tmp_path}/elsewhere"
+        )
 
 
 def test_a_leader_refuses_a_place_that_is_not_signed(led, url, tmp_path):
-    forged = led.in_store(lambda store: store.get("blobs")).data.replace(b"elsewhere", b"theirs")
-    led.in_store(lambda store: store.commit(puts={"blobs": forged}))
+    forged = connection_of(led).in_store(lambda store: store.get("blobs")).data.replace(b"elsewhere", b"theirs")
+    connection_of(led).in_store(lambda store: store.commit(puts={"blobs": forged}))
     led.close()
     with pytest.raises(hx.NotAllowed, match="not signed"):
         hx.Lab(pool="inline", store=url)
@@ -81,7 +86,7 @@ def place_with_result(store):
     """Where a new leader has the blobs, after it has read a result from them."""
     with hx.Lab(pool="inline", store=store) as lab:
         assert lab.attach("r").result("large") == large()
-        return lab.shipping.blobs.folder
+        return connection_of(lab).shipping.blobs.folder
 
 
 def test_naming_another_place_moves_the_lab_there_with_its_blobs(url, tmp_path):
@@ -147,12 +152,18 @@ def test_the_password_of_a_place_is_in_no_message(url, tmp_path):
     secret = "memory://ann:S3cretPw@place"
     with hx.Lab(pool="inline", store=url, blobs=secret) as lab:
         with pytest.raises(hx.StoreUnavailable) as missing:
-            lab.shipping.blobs.get("0" * 64)
+            connection_of(lab).shipping.blobs.get("0" * 64)
         with pytest.warns(UserWarning, match="is ignored") as ignored:
             hx.Lab(pool="inline", store=url, blobs=f"{secret}2")
         with pytest.warns(UserWarning, match="keeps large values") as other, client(url, blobs=tmp_path):
             pass
         with pytest.raises(ValueError, match="invalid URL") as invalid:
             FileBlobs("nothing://ann:S3cretPw@place?token=S3cretPw")
-        shown = [repr(lab.shipping.blobs), missing.value, ignored[0].message, other[0].message, invalid.value]
+        shown = [
+            repr(connection_of(lab).shipping.blobs),
+            missing.value,
+            ignored[0].message,
+            other[0].message,
+            invalid.value,
+        ]
     assert "S3cretPw" not in " ".join(map(str, [*shown, Launch.of("inline", url, secret, 1, 1, 0, "ann")]))

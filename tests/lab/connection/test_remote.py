@@ -17,6 +17,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.lab.connection import held_runs
+from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.ports import StoreAway
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.journal.journal import Journal
@@ -209,7 +210,7 @@ def test_whoever_asks_a_handle_after_its_lab_was_closed_is_told(labs: tuple[hx.L
     lab, other = labs
     run = lab.start(hx.Dag.of(hx.NodeSpec("one", lambda: 1)), run_id="r")
     run.wait(20)
-    seen, doors = other.attach("r"), other.doors
+    seen, doors = other.attach("r"), connection_of(other).client
     other.close()
     assert (seen.status, seen.result("one")) == ("SUCCEEDED", 1), "what was seen is still there"
     doors.put("r", None)
@@ -341,5 +342,5 @@ def test_a_lab_holds_its_runs_until_they_are_finished(url: str, dag: hx.Dag, mon
         finished, resting = (ref(other.attach(name).feed) for name in ("finished", "resting"))
         other.attach("next")
         until(lambda: gone(finished))
-        assert other.unfinished() == ("resting", "next")
-        assert resting() is other.feed("resting")
+        assert connection_of(other).held.unfinished() == ("resting", "next")
+        assert resting() is connection_of(other).feed("resting")

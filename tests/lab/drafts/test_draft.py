@@ -17,6 +17,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.core.base.errors import SchemaError, StoreUnavailable
 from hexdag_lab.core.replica.packing import unpack, writes_from_data
+from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.ports import CommitRefused
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.stores.memory import MemoryStore
@@ -191,7 +192,7 @@ def test_a_row_that_is_damaged_is_named_and_what_was_read_before_it_can_be_saved
 ) -> None:
     draft = lab.draft("next", of=hx.Dag.of(load))
     draft.add_node(hx.NodeSpec("report", extra).after("load"))
-    lab.in_store(lambda store: store.commit(append={store_schema.draft("next"): [damaged]}))
+    connection_of(lab).in_store(lambda store: store.commit(append={store_schema.draft("next"): [damaged]}))
     with pytest.raises(SchemaError, match=r"row 3 of draft next is damaged.*draft.save\(path\)"):
         _ = draft.dag
     draft.save(tmp_path / "saved.draft")
@@ -200,7 +201,7 @@ def test_a_row_that_is_damaged_is_named_and_what_was_read_before_it_can_be_saved
 
 def test_a_list_of_drafts_that_is_damaged_is_named(lab: hx.Lab) -> None:
     lab.draft("next", of=hx.Dag.of(load))
-    lab.in_store(lambda store: store.commit(append={store_schema.DRAFTS: [b"\xff"]}))
+    connection_of(lab).in_store(lambda store: store.commit(append={store_schema.DRAFTS: [b"\xff"]}))
     with pytest.raises(SchemaError, match="row 2 of the list of drafts is damaged"):
         lab.drafts()
 

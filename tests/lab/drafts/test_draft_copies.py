@@ -16,6 +16,7 @@ from hexdag_lab.core.base.errors import StoreUnavailable
 from hexdag_lab.core.replica.clock import Clock
 from hexdag_lab.core.replica.copies import CopyStatus
 from hexdag_lab.lab.drafts import draft_link
+from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.runtime.journal import store_schema
 from tests.lab.conftest import fit, load, until
 
@@ -126,7 +127,7 @@ def test_a_silent_copy_is_forgotten_and_comes_back_by_itself() -> None:
 
 def test_what_copies_told_may_be_damaged(labs: Labs) -> None:
     dana = labs[0].draft("next", of=hx.Dag.of(load, fit))
-    labs[0].in_store(lambda store: store.commit(puts={store_schema.copies("next"): b"nonsense"}))
+    connection_of(labs[0]).in_store(lambda store: store.commit(puts={store_schema.copies("next"): b"nonsense"}))
     assert [copy.by for copy in dana.copies()] == ["dana"]
     dana.add_node(hx.NodeSpec("check", extra).after("load"))
     arun = labs[1].draft("next")

@@ -183,7 +183,7 @@ def test_what_was_decided_may_have_started_before_anybody_looks_at_the_draft(
     gates.open_gate("held")
     gates.reached("last")
     until(lambda: run.nodes["last"].state == "RUNNING")
-    arun.join(of=labs[1].attached(run.id))  # it pins, and knows nothing of the vote
+    arun.join(of=labs[1].open_run(run.id))  # it pins, and knows nothing of the vote
     assert {intent.by for conflict in arun.conflicts for intent in arun.intents(conflict)} >= {"dana", f"run {run.id}"}
     assert disputed.conflicts == arun.conflicts == ()
     gates.open_gate("last")

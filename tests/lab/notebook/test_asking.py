@@ -6,6 +6,7 @@ import pytest
 from IPython.core.error import UsageError
 
 import hexdag_lab as hx
+from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.lab.notebook import live_graph
 from hexdag_lab.views.model.finding import finding_of
 from tests.agents.computing.kit import COMPUTES
@@ -39,7 +40,7 @@ def history(notebook):
 
 
 def wait_until(notebook, condition):
-    notebook.get("lab").feed("work").wait(condition, PATIENCE)
+    connection_of(notebook.get("lab")).feed("work").wait(condition, PATIENCE)
 
 
 # -- the cell

@@ -267,7 +267,9 @@ def test_run_all_offers_to_copy_a_proposed_node_only_if_the_saved_notebook_lacks
 @pytest.mark.slow
 def test_only_a_person_changes_the_inputs_of_a_run(notebook):
     notebook.live("inputs={'year': 2024}")
-    notebook.cells("import dataclasses", "lab.add_agent(hx.Agent('scout'))", "kept = {'year': lab.shipping.keep(1)}")
+    notebook.cells(
+        "import dataclasses", "lab.add_agent(hx.Agent('scout'))", "kept = {'year': lab._connection.shipping.keep(1)}"
+    )
     with pytest.raises(hx.NotAllowed, match="only a person can change the input year"):
         notebook.cell("run.propose(dataclasses.replace(hx.Changeset.on(run.dag), inputs=kept), by='scout')")
 

@@ -7,6 +7,7 @@ from typing import Any
 from distributed import Client
 
 import hexdag_lab as hx
+from hexdag_lab.lab.lab import connection_of
 
 
 def places(lab: hx.Lab) -> dict[str, tuple[float, ...]]:
@@ -15,6 +16,6 @@ def places(lab: hx.Lab) -> dict[str, tuple[float, ...]]:
     def look(dask_scheduler: Any) -> dict[str, tuple[float, ...]]:
         return {key: task.priority for key, task in dask_scheduler.tasks.items() if "hexdag-" in key}
 
-    with Client(lab.doors._pool.address) as client:
+    with Client(connection_of(lab).client._pool.address) as client:
         found = client.run_on_scheduler(look)
     return {key.split("_")[-2]: priority for key, priority in found.items()}

@@ -16,6 +16,7 @@ import pytest
 from distributed import get_worker
 
 import hexdag_lab as hx
+from hexdag_lab.lab.lab import connection_of
 from tests.runtime.kit import PATIENCE, executions, open_gate, pass_gate, pids, ran, until
 
 pytestmark = pytest.mark.dask
@@ -65,19 +66,19 @@ def gate(tmp_path: Path) -> Iterator[Path]:
 def measure(lab: hx.Lab) -> None:
     """Let the pool see that these nodes are short: how long the first ones take is left to chance and this machine."""
     lab.start(front(MEASURED)).wait(PATIENCE)
-    for kind in (known := lab.doors._pool._bundler._known):
+    for kind in (known := connection_of(lab).client._pool._bundler._known):
         known[kind] = known[kind]._replace(mean=0.001)
 
 
 @pytest.fixture(autouse=True)
 def _whole(dask_lab: hx.Lab) -> None:
     until(lambda: [row.state for row in dask_lab.workers()] == ["idle", "idle"])
-    for kind in (known := dask_lab.doors._pool._bundler._known):
+    for kind in (known := connection_of(dask_lab).client._pool._bundler._known):
         known[kind] = known[kind]._replace(mean=0.001)
 
 
 def until_withdrawn(lab: hx.Lab, run: hx.Run, node: str) -> None:
-    pool = lab.doors._pool
+    pool = connection_of(lab).client._pool
     until(lambda: (run.id, node, 1) not in pool._attempts.needed, "the pool has heard what is not to begin")
     until(lambda: not pool._commands.under_way, "the workers have heard it")
 
@@ -109,7 +110,7 @@ def test_the_first_of_a_kind_and_those_that_ask_for_something_go_alone(dask_lab:
 
 @pytest.mark.slow
 def test_a_lab_that_was_told_not_to_puts_no_nodes_together(dask_lab: hx.Lab) -> None:
-    with hx.Lab(pool=dask_lab.doors._pool.address, store="memory://", grouping=False) as other:
+    with hx.Lab(pool=connection_of(dask_lab).client._pool.address, store="memory://", grouping=False) as other:
         other.start(front(MEASURED)).wait(PATIENCE)
         tasks = Counter(other.start(front(20)).wait(PATIENCE).values())
     assert set(tasks.values()) == {1}
@@ -173,7 +174,10 @@ def test_what_a_run_that_is_paused_has_not_begun_begins_when_it_goes_on(
     until(lambda: set(executions(witness)) == {"n00", "n10"})
     run.pause()
     until(
-        lambda: dask_lab.doors._pool._attempts.stopped and not dask_lab.doors._pool._commands.under_way,
+        lambda: (
+            connection_of(dask_lab).client._pool._attempts.stopped
+            and not connection_of(dask_lab).client._pool._commands.under_way
+        ),
         "the workers know what is not to begin",
     )
     open_gate(gate)

@@ -23,6 +23,7 @@ import pytest
 from jupyter_client.manager import start_new_kernel
 
 import hexdag_lab as hx
+from hexdag_lab.lab.lab import connection_of
 from tests.depth import first_or_all
 from tests.runtime.kit import PATIENCE, alive, open_gate, pass_gate, until
 from tests.runtime.pools.places import places
@@ -126,7 +127,7 @@ def node(witness: Witness, gate: Path) -> Any:
 
 
 def pids(lab: hx.Lab) -> dict[str, int]:
-    own: dict[str, int] = lab.doors._pool._connection._own.pids()
+    own: dict[str, int] = connection_of(lab).client._pool._connection._own.pids()
     return own
 
 
@@ -297,7 +298,7 @@ def test_a_run_goes_on_when_the_connection_to_the_scheduler_was_lost_for_a_momen
 ) -> None:
     run = dask_lab.start(hx.Dag.of(node("n", held), node("last", works, "n")))
     until(lambda: witness.executions["n"])
-    connection = dask_lab.doors._pool._connection
+    connection = connection_of(dask_lab).client._pool._connection
     client = connection._client
     client.loop.add_callback(client.scheduler_comm.comm.abort)
     # Dask's client connects again by itself. If the scheduler notices the end of its first connection later, it tells
@@ -368,7 +369,7 @@ CELL = """
     run = lab.start(hx.Dag.of(
         spec("first", here), spec("train", held, "first", gate={gate!r}), spec("last", here, "train"),
     ), run_id="cell")
-    pids = lab.doors._pool._connection._own.pids
+    pids = connection_of(lab).client._pool._connection._own.pids
 """
 
 

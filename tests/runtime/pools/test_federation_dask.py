@@ -13,6 +13,7 @@ import numpy as np
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.lab.lab import connection_of
 from tests.runtime.kit import executions, open_gate, pass_gate, ran, until
 
 pytestmark = [pytest.mark.dask, pytest.mark.slow]
@@ -29,7 +30,7 @@ def regions_lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[hx.Lab]:
 
 def pids(lab: hx.Lab, region: str) -> dict[str, int]:
     """The processes of a region's cluster."""
-    found: dict[str, int] = lab.doors._pool._members[region].pool._connection._own.pids()
+    found: dict[str, int] = connection_of(lab).client._pool._members[region].pool._connection._own.pids()
     return found
 
 

@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.runtime.pools.dask.pool import DaskPool
 from tests.runtime.kit import PATIENCE, executions, open_gate, pass_gate, pids, ran, until
 
@@ -52,7 +53,7 @@ def spec(number: int, witness: Path, gate: Path, **options: bool) -> hx.NodeSpec
 
 def pause(run: hx.Run, lab: hx.Lab) -> None:
     """Pause a run, and wait until its workers have heard of it."""
-    pool = lab.doors._pool
+    pool = connection_of(lab).client._pool
     run.pause()
     if isinstance(pool, DaskPool):
         until(lambda: pool._attempts.stopped and not pool._commands.under_way, "the workers know what is not to begin")

@@ -11,6 +11,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.base.serial import loads
+from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.runtime.pools.dask.worker_commands import GraphVersions
 from hexdag_lab.worker.versions import OVER
 from tests.runtime.kit import open_gate, pass_gate, until
@@ -138,7 +139,7 @@ def test_a_node_that_outlives_its_run_hears_that_it_has_ended(tmp_path: Path) ->
         run = lab.start(hx.Dag.of(hx.node(straggler, effects=True)))  # any other would be stopped
         until((said.parent / "began").exists)
         run.cancel()
-        until(lambda: not lab.doors._pool._versions.runs, "the run is over")
+        until(lambda: not connection_of(lab).client._pool._versions.runs, "the run is over")
         open_gate(gate)
         until(said.exists, "it has asked")
         until(said.read_text)

@@ -16,6 +16,7 @@ from distributed import Client, LocalCluster
 
 import hexdag_lab as hx
 from hexdag_lab.core.runs.worker import Worker
+from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.runtime.pools.dask.pool import DaskPool
 from tests.runtime.kit import alive, executions, open_gate, pass_gate, ran, until
 
@@ -41,7 +42,7 @@ def states(lab: hx.Lab) -> dict[str, str]:
 
 
 def pids(lab: hx.Lab) -> dict[str, int]:
-    own: dict[str, int] = lab.doors._pool._connection._own.pids()
+    own: dict[str, int] = connection_of(lab).client._pool._connection._own.pids()
     return own
 
 
@@ -107,7 +108,7 @@ def test_a_standby_takes_the_place_of_one_that_dies_before_another_process_is_th
     (waits,), dies = by_state(idle_lab, "standby"), run.nodes[hit].worker
     known = set(states(idle_lab))
     with monkeypatch.context() as patch:
-        patch.setattr(idle_lab.doors._pool._connection, "revive", no_process)
+        patch.setattr(connection_of(idle_lab).client._pool._connection, "revive", no_process)
         os.kill(pids(idle_lab)[dies], signal.SIGKILL)
         until(lambda: states(idle_lab)[waits] in ("idle", "busy"))
         assert set(states(idle_lab)) <= known
@@ -152,7 +153,7 @@ def test_a_frozen_worker_is_seen_ended_and_replaced_and_its_node_runs_elsewhere(
 @pytest.mark.slow
 def test_one_that_computes_and_does_not_answer_is_left_alone(idle_lab: hx.Lab) -> None:
     """As while a node holds the interpreter lock: only one whose process is stopped is ended."""
-    own = idle_lab.doors._pool._connection._own
+    own = connection_of(idle_lab).client._pool._connection._own
     before = pids(idle_lab)
     for name in states(idle_lab):
         own.end_if_frozen(name)

@@ -132,7 +132,4 @@ def _merged(layers: Layers[V], last: bool = True) -> Layers[V]:
     return (merged,)
 
 
-Overlay = LayeredMap  # its name until 0.8
-
-
 register(LayeredMap, "Overlay", lambda v: {"v": encode(dict(v.items()))}, lambda d: LayeredMap(dict(decode(d["v"]))))

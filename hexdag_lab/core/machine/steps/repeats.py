@@ -29,8 +29,6 @@ from .announced import grant_for
 from .passes import pass_id_of, short_digest, stamp_of
 from .record import ScopeRecord, StepEntry
 
-MAX_RECORDED_RESTARTS = 3  #: for notes. Up to here a node lists each replay, which programs of 0.10 may read
-
 
 class Repeated(NamedTuple):
     """The answers to those intents of a report that need no decision.
@@ -94,7 +92,7 @@ def _has_begun(state: RunState, node: str, place: StepPlace) -> bool:
 def _latest_pass_of_node(state: RunState, node: str, place: StepPlace) -> ScopeRecord | None:
     """Return the record of a node's own scope, if a pass may repeat it: only notes or a crash have come between."""
     scope = state.steps.scope(node, place.scope)
-    if state.steps.of_node(node).stamp.notes <= MAX_RECORDED_RESTARTS or scope.pass_id > pass_id_of(state, node, place):
+    if not state.steps.of_node(node).stamp.notes or scope.pass_id > pass_id_of(state, node, place):
         return None
     looks = state.nodes[node].notes.own
     if looks.reached >= looks.made and not _has_begun(state, node, place):  # no look would end the repeats

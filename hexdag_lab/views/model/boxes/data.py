@@ -81,6 +81,3 @@ class GraphPicture(TypedDict):
     links: list[tuple[int, int, int]]  # the edges that are always drawn, with their marks
     letters: list[tuple[int, str]]  # the proposals that would change or remove a node
     clashes: list[BoxHead]  # the proposals that are left out, because their edges would run backwards
-
-
-Picture = GraphPicture  # its name until 0.10

@@ -76,6 +76,3 @@ def withheld(place: GlobalName, why: str) -> Definition:
 
 def _without_values(spec: NodeSpec) -> NodeSpec:
     return spec.but(params={**spec.params, **dict.fromkeys(own_params(spec), "hidden")})
-
-
-Hidden = HiddenCode  # its name until 0.8
