@@ -99,6 +99,17 @@ def test_a_key_that_a_spreadsheet_has_made_needs_to_be_confirmed(restartable, co
     assert "2 cases added" in command(f"{add} --exact-keys")
 
 
+def test_cases_that_were_handled_before_are_recorded_and_never_run(restartable, command, tmp_path):
+    restartable.lab.queue("desk", graph())
+    restartable.lab.close()
+    (tmp_path / "handled.csv").write_text("id,text\nT1,late\n")
+    command(f"add desk handled.csv --key id --done --by {ME}")
+    with hx.Lab(pool="inline", store=f"sqlite:///{tmp_path}/lab.db", owner=ME) as lab:
+        desk = lab.queue("desk")
+        desk.add({"T1": {"id": "T1", "text": "late"}, "T2": "new"})
+        assert dict(desk.wait(PATIENCE)["reply"]) == {"T2": "hi a"}
+
+
 def test_a_row_that_may_be_cut_off_is_added_with_exact_rows(restartable, command, tmp_path):
     restartable.lab.queue("desk", graph())
     restartable.lab.close()

@@ -177,6 +177,8 @@ def test_a_handle_lets_a_worker_of_the_leader_leave_when_its_node_has_ended(tmp_
         leaves, stays = run.nodes["left"].worker, run.nodes["right"].worker
         with pytest.raises(hx.Refused, match="there is no worker 'w99'; the workers are: w"):
             lab.drain("w99")
+        with pytest.raises(hx.Refused, match="there is no worker 'w99'"):
+            asyncio.run(lab.adrain("w99"))
         with pytest.raises(TimeoutError):
             lab.drain(leaves, timeout=0.2)
         until(lambda: {row.id: row.state for row in lab.workers()}[leaves] == "paused")
