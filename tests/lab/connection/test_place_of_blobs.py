@@ -102,7 +102,7 @@ def test_a_follower_learns_of_a_new_place(url, tmp_path, monkeypatch):
     monkeypatch.setattr(blob_place, "POLL_INTERVAL", 0.01)
     with client(url) as dashboard:
         run_large(url, blobs=tmp_path / "later")
-        until(lambda: dashboard.shipping.blobs.folder == tmp_path / "later")
+        until(lambda: connection_of(dashboard).shipping.blobs.folder == tmp_path / "later")
         assert dashboard.open_run("r").result("large") == large()
 
 
