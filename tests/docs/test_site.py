@@ -157,7 +157,7 @@ def test_the_manual_uses_no_plumbing() -> None:
         for name, member in methods(kind)
         if ":meta private:" in (member.__doc__ or "")
     ]
-    assert r"\blab\.feed\b" in private
+    assert r"\brun\.feed\b" in private
     old = "|".join(private)
     pages = [ROOT / "README.md", *DOCS.rglob("*.md"), *ROOT.glob("notebooks/*.ipynb")]
     assert [(page.name, use) for page in pages for use in re.findall(old, page.read_text("utf-8"))] == []
