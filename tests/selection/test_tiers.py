@@ -31,7 +31,6 @@ SLOW_TESTS = [f"tests/lab/test_it.py::test_table[{case}]" for case in range(1000
         ("tests/simulation/test_it.py::test_it", {"slow"}, "always"),
         ("tests/simulation/test_it.py::test_it", {"alone", "slow"}, "by-diff"),
         (f"{RELEASED}::test_what_was_stored_opens_whole_and_goes_on[c121443]", {"slow"}, "always"),
-        (f"{RELEASED}::test_a_program_prints_what_it_printed[c121443-demo]", {"slow"}, "by-diff"),
     ],
 )
 def test_the_tier_follows_from_the_lists_and_the_marks(test, marks, tier):

@@ -66,10 +66,9 @@ QUICK = (
     "tests/docs/test_readme.py",
     "tests/docs/test_readme_question.py",
     "tests/docs/test_readme.py::test_both_examples_run_twice",
-    # Released programs, the manual's links, and the repository itself
+    # The manual's links, and the repository itself
     "tests/docs/test_docs.py",
     "tests/pythons/",
-    "tests/released/test_released.py",
     "tests/selection/test_tiers.py",
     "tests/test_plain_english.py",
     "tests/test_public.py",
@@ -81,7 +80,6 @@ NOT_QUICK = frozenset({"slow", "browser", "dask", "kernel", "server"})
 ALWAYS = (
     "tests/acceptance/",
     "tests/notebooks/test_colab.py",
-    "tests/released/test_released.py::test_every_released_name",
     "tests/released/test_released.py::test_what_was_stored",
     "tests/simulation/",
 )

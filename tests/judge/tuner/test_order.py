@@ -8,10 +8,10 @@ import pytest
 from scipy import sparse
 
 import hexdag_lab as hx
-from hexdag_lab.built_in_agents.tuner.rounds import find_rounds
 from hexdag_lab.core.studies.plan_parts import ModelInput
 from hexdag_lab.judge.built_in_agents.feature_finder.pipeline import FitInput
 from hexdag_lab.judge.built_in_agents.tuner.lineup import SearchFacts
+from hexdag_lab.judge.built_in_agents.tuner.rounds import find_rounds
 from hexdag_lab.judge.built_in_agents.tuner.search import next_candidate
 from hexdag_lab.judge.built_in_agents.tuner.space import Attempted, SearchSpace, TunedCode
 from hexdag_lab.judge.plain_files.running.tracing.models import describe_input

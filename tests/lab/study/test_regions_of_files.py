@@ -22,6 +22,7 @@ from hexdag_lab.core.machine.studies.repeats import only_seeds
 from hexdag_lab.core.runs.files import Files, LabLocation
 from hexdag_lab.core.studies.file_plan import TableColumn
 from hexdag_lab.core.studies.plan_parts import CodeContext, FirstRunFacts, ModelFacts
+from hexdag_lab.judge.cli.improve_file import _read_request
 from hexdag_lab.judge.plain_files.cell_search import Search
 from hexdag_lab.judge.plain_files.source.reading import file_request
 from hexdag_lab.judge.plain_files.source.request import with_options
@@ -268,3 +269,9 @@ def test_options_reach_the_request_with_paths_from_the_folder_of_the_file(script
 def test_a_bad_option_is_refused_before_the_file_runs(script, options, error, said):
     with pytest.raises(error, match=said):
         hx.improve(script, **options)
+
+
+def test_the_flags_choose_the_lines_to_change_and_the_columns_to_hide(script):
+    options = parser().parse_args(["improve", str(script), "--cells", "2-3", "--hide-column", "crew"])
+    request = _read_request(options)
+    assert (request.cells, request.hide_columns) == ((2, 3), ("crew",))
