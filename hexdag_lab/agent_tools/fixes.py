@@ -28,6 +28,8 @@ FIXES = {
     "tool-call": "`vote` on it while it is open; afterwards, `rerun` with its node= lets the node ask again",
     "applied": "`rerun` with node= runs a finished node again",
     "pruned-result": "`revert` to its version computes it again",
+    "pruned-input": "`versions` lists later values for to=; only a person can give that data again",
+    "no-answer": "`inbox` lists the open answers",
     "answered": "`node` shows the answer; `rerun` with that node= asks again",
     "stale-base": "the graph has changed meanwhile: call this tool again",
     "run-over": f"pass another run= that `runs` lists; otherwise {_OWNER}",

@@ -12,7 +12,7 @@ PATIENCE = 60
 
 
 @pytest.fixture
-def lab(shell):
+def lab_in_folder(shell):
     (shell.home / ".hexdag").mkdir()
     with hx.Lab(pool="inline", store=f"sqlite:///{shell.home}/.hexdag/lab.db", owner="dana") as lab:
         lab.add_agent(hx.Agent("scout", role="executor"))
@@ -20,8 +20,8 @@ def lab(shell):
 
 
 @pytest.fixture
-def proposal(lab):
-    run = lab.start(hx.Dag.of(hx.NodeSpec("rows", lambda: [1, 2, 3])))
+def proposal(lab_in_folder):
+    run = lab_in_folder.start(hx.Dag.of(hx.NodeSpec("rows", lambda: [1, 2, 3])))
     run.wait(PATIENCE)
     total = hx.NodeSpec("total", lambda rows: sum(rows), cost=3, sample=lambda rows: rows[:1])
     return run.propose(run.dag.add_node(total), by="scout")
@@ -45,7 +45,7 @@ def test_a_yes_has_the_ceilings_that_its_flags_give(shell, proposal):
     assert (proposal.state, ballot.most_cost, ballot.most_lost) == ("APPLIED", 5, 60)
 
 
-def test_only_the_failed_calls_are_listed(shell, lab):
+def test_only_the_failed_calls_are_listed(shell, lab_in_folder):
     def answer(prompt):
         return Misbehaviour(status=400, body=b"{}") if prompt == "storm" else "aye"
 
@@ -55,7 +55,7 @@ def test_only_the_failed_calls_are_listed(shell, lab):
 
     with ScriptedEndpoint(answer) as model:
         nodes = [hx.NodeSpec(word, say, params={"word": word, "url": model.url}) for word in ("calm", "storm")]
-        run = lab.start(hx.Dag.of(*nodes))
+        run = lab_in_folder.start(hx.Dag.of(*nodes))
         run.wait(PATIENCE)
     assert len(run.calls) == 2
     assert [call["node"] for call in json.loads(shell("calls", run.id, "--failed", "--json"))] == ["storm"]

@@ -10,7 +10,7 @@ from hexdag_lab.core.base.canon import canonical
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.answer import NO_FENCE, CodeAnswer, InputMark
 from hexdag_lab.core.dag.asked import DOTS
-from hexdag_lab.core.dag.code.display.exported_answers import unmasked_question_of
+from hexdag_lab.core.dag.code.display import exported_answers
 from hexdag_lab.core.dag.dag import Dag, Entry
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.tasks import TITLE, is_task
@@ -239,5 +239,9 @@ def answers_above(state: RunState, name: str) -> tuple[AnswerAbove, ...]:
         spec = state.dag.nodes[up]
         if spec.answer is not None and (not named or named & {param, up}):
             is_stale = bool(why_words_are_stale(state, up))
-            found.append(AnswerAbove(up, spec.answer.source, spec.answer.words, is_stale, unmasked_question_of(spec)))
+            found.append(
+                AnswerAbove(
+                    up, spec.answer.source, spec.answer.words, is_stale, exported_answers.unmasked_question_of(spec)
+                )
+            )
     return tuple(found)

@@ -55,7 +55,7 @@ from . import definitions, earlier_prices, follower, live_inputs, loaded_modules
 from . import graph_update as graph_updates
 from . import questions as asked_questions
 from . import refresh as refreshes
-from .settled import SettledQuestions
+from . import settled as settled_questions
 
 if TYPE_CHECKING:
     from IPython.core.interactiveshell import ExecutionInfo, ExecutionResult, InteractiveShell
@@ -210,7 +210,7 @@ class LiveGraph(FollowingRun):
         self._expired: dict[str, int] = {}  # the results that read the clock, and whose cells have run since
         self.held_code: dict[str, NodeSpec] = {}
         self._agreed: dict[str, NodeSpec] = {}
-        self._settled = SettledQuestions()
+        self._settled = settled_questions.SettledQuestions()
         old = live_graph_of(connection, run_id)
         self.defined: dict[str, definitions.DefinedNode] = old.defined if old else {}
         self.taken: taken_cells.TakenCells = old.taken if old else taken_cells.TakenCells()

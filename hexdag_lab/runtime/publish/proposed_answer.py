@@ -7,7 +7,7 @@ from typing import Any
 
 from hexdag_lab.core.base.errors import NotAllowed, NotFinished
 from hexdag_lab.core.base.secrets import masked_words
-from hexdag_lab.core.dag.code.display.exported_answers import unmasked_question_of
+from hexdag_lab.core.dag.code.display import exported_answers
 from hexdag_lab.core.dag.code.secrets import masked_code
 from hexdag_lab.core.dag.shown_tasks import masked_for_review
 from hexdag_lab.core.machine.answers import answers_above
@@ -71,7 +71,9 @@ class ProposedAnswer:
         version = state.versions[proposal.checked - 1]
         then = state if version.number == state.version else state._replace(dag=version.dag, nodes=version.nodes)
         self.node = proposal.answered_node
-        self.question = masked_for_review(unmasked_question_of(proposal.changeset.new_specs[self.node]))
+        self.question = masked_for_review(
+            exported_answers.unmasked_question_of(proposal.changeset.new_specs[self.node])
+        )
         self.hidden: tuple[str, ...] = ()
         self.notes: tuple[str, ...] = ()
         self.older_notes = 0

@@ -20,7 +20,6 @@ from hexdag_lab.support.judge_registry import has_judge
 
 #: Each is from the release 0.11, or from the one that added the name. If one changes, users pay for results again.
 DIGESTS = json.loads(Path(__file__).with_name("public_digests.json").read_text("utf-8"))
-HASHED_BY_CONTENT = {"python_source"}  #: it holds a node, whose digest follows the code that runs the text
 #: These read only bytes that the same release has written, or look up none of our names.
 OTHER_UNPICKLERS = {
     "core/base/persistent/packed.py": "a part of a snapshot",
@@ -49,7 +48,7 @@ def node_using(public):
     return node
 
 
-@pytest.mark.parametrize("name", sorted({*DIGESTS, *hx.__all__} - HASHED_BY_CONTENT))
+@pytest.mark.parametrize("name", sorted({*DIGESTS, *hx.__all__}))
 def test_a_node_that_uses_a_public_name_keeps_its_digest(name):
     if name not in hx.__all__ and not has_judge():
         pytest.skip("it belongs to the judge")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from hexdag_lab.core.dag.code.display.exported_answers import unmasked_question_of
+from hexdag_lab.core.dag.code.display import exported_answers
 from hexdag_lab.core.dag.notes import NodeNote
 from hexdag_lab.core.machine.answers import computes
 from hexdag_lab.core.machine.state import RunState
@@ -19,11 +19,11 @@ def dated_notes(state: RunState, node: str) -> NodeNotes:
     spec = state.dag.nodes[node]
     if not notes.given or not computes(state, spec):
         return notes
-    question = unmasked_question_of(spec)
+    question = exported_answers.unmasked_question_of(spec)
 
     def with_age(note: NodeNote) -> NodeNote:
         spec_then = state.versions[note.version - 1].dag.nodes[node]
-        if unmasked_question_of(spec_then) == question:
+        if exported_answers.unmasked_question_of(spec_then) == question:
             return note
         return replace(note, is_older=True)
 
