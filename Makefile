@@ -10,11 +10,11 @@ CORES := $(shell nproc 2>/dev/null || getconf _NPROCESSORS_ONLN)
 PROCESSES := $(shell expr $(CORES) + 1)
 # The cells of a notebook are tests that need each other, so a notebook stays in one process.
 # One cell may run a whole study, beside two other notebooks, so it has longer than a test before it counts as hung.
-NOTEBOOKS = $(BIN)/python -m pytest $(call DURATIONS,-notebooks) -p tests.notebooks.nbval_kernels --nbval --nbval-current-env --timeout 300 -n $(PROCESSES) --dist loadfile notebooks
+NOTEBOOKS = $(BIN)/python -m pytest $(call DURATIONS,-notebooks) -p tests.notebooks.nbval_kernels --nbval --nbval-current-env --timeout 300 -n $(PROCESSES) --dist loadfile notebooks extensions/judge/notebooks
 # What may differ from one Python to the next: digests, the identity of code, types, pickles.
 PYTHONS := tests/pythons tests/core/dag/test_code.py tests/core/dag/test_types.py tests/worker/test_ship.py
 # $(call tests-with,PATTERN): the test files in which a line matches. To load all the others takes ten seconds.
-tests-with = $$(grep -rlE --include='test_*.py' '$(1)' tests | sort)
+tests-with = $$(grep -rlE --include='test_*.py' '$(1)' tests extensions/judge/tests | sort)
 # Node.js is a wheel in the lock. The front end's tools are in extensions/package.json.
 NODE := PATH="$(CURDIR)/$(BIN):$$PATH" node
 # The tests start hundreds of processes. Where Python must not keep what it has compiled, each compiles all of it again.
@@ -34,7 +34,7 @@ help:
 	@printf '\nLess often:\n'
 	@awk -F ':.* ## ' '/^[a-z-]+:.* ## / { printf "  %-19s %s\n", $$1, $$2 }' Makefile
 
-demo: ### a team investigates an incident, and an analyst answers with code; also ARGS=desk, research or notebook
+demo: ### a team investigates an incident, and an analyst answers with code; also ARGS=desk or research
 	@sh .ci/bootstrap .venv-demo
 	@.venv-demo/bin/hexdag-lab demo $(ARGS)
 
@@ -45,14 +45,14 @@ lint: node-modules ### style, types, the imports between the parts, and that the
 	$(BIN)/ruff check
 	$(BIN)/ruff format --check
 	$(BIN)/mypy
-	$(BIN)/lint-imports --no-logo
+	$(BIN)/python .ci/lint-imports --no-logo
 	$(NODE) extensions/tools/bundles.ts --check
 	$(NODE) extensions/tools/lint.ts
 
 SHARD ?= 1/1
 test-all: all-tiers $(if $(filter 1/%,$(SHARD)),lint notebooks extension-check docs) ### every test, lint, the tutorials and the builds; SHARD=2/4 runs the second of four parts
 
-install: ## .venv with the locked packages and this checkout
+install: ## .venv with the locked packages, the workbench and the judge
 	@sh .ci/bootstrap
 
 node-modules: install
@@ -71,7 +71,7 @@ test-always: always-tier notebooks ## the other tests that are not slow, the rel
 
 always-tier: node-modules
 	@sh .ci/packages && sh .ci/colab
-	$(PYTEST) $(PROCESSES) --tier always $(ARGS)
+	$(PYTEST) $(PROCESSES) --tier always --changed-since="$(BASE)" $(ARGS)
 
 drawn = --tier drawn --changed-since="$(BASE)" $(ARGS)
 test-drawn: node-modules ## a tenth of the slow tests, by lot; BASE=COMMIT draws it
@@ -104,8 +104,8 @@ deep-examples: node-modules
 deep-slow: node-modules
 	@sh .ci/packages
 	$(PYTEST) logical -m "slow and not alone and not local_llm" --timeout 3000 \
-		tests/conformance tests/runtime tests/lab tests/judge/file_changes tests/judge/plain_files \
-		tests/browser tests/cli tests/demo tests/judge/feature_finder tests/judge/tuner $$(printf -- '--ignore=%s ' $(DEEP_FILES))
+		tests/conformance tests/runtime tests/lab tests/browser tests/cli tests/demo extensions/judge/tests \
+		$$(printf -- '--ignore=%s ' $(DEEP_FILES))
 
 deep-pythons: install
 	@sh .ci/pythons tests/core tests/laws tests/pythons tests/worker/test_ship.py
@@ -120,8 +120,8 @@ deep-newest: node-modules
 
 test-training: install ## torch, Keras and other large libraries in the sandbox
 	@sh .ci/training
-	.venv-training/bin/python -m pytest --timeout 600 tests/worker/sandbox/test_training.py tests/judge/plain_files/test_copy_kinds.py \
-		tests/judge/plain_files/test_warm_parent.py tests/judge/plain_files/test_networks.py
+	.venv-training/bin/python -m pytest --timeout 600 tests/worker/sandbox/test_training.py extensions/judge/tests/plain_files/test_copy_kinds.py \
+		extensions/judge/tests/plain_files/test_warm_parent.py extensions/judge/tests/plain_files/test_networks.py
 
 test-model-clients: install ## the newest libraries that call models
 	@sh .ci/model-clients

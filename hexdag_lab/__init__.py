@@ -8,9 +8,10 @@ the change lands as a new version. README.md has the tour, docs/ the rest.
 Names are loaded when they are first used (PEP 562), so that the import itself costs next to nothing.
 """
 
+import os as _os
+import sys as _sys
 from importlib import import_module
 from importlib.util import find_spec as _find_spec
-from sys import _getframe
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
@@ -228,6 +229,19 @@ _NAMES = {
 }
 _HOME = {name: module for module, names in _NAMES.items() for name in names.split()}
 _JUDGE_NAMES = {name for name, module in _HOME.items() if module.startswith(".judge.")}
+
+
+def _judge_folders() -> list[str]:
+    """Return the second folder of this package, if the judge is installed apart from it, as for a checkout."""
+    for entry in _sys.path:
+        folder = _os.path.abspath(f"{entry}/{__name__}")
+        # A folder with its own __init__.py is a whole workbench, whose modules must not mix with ours.
+        if _os.path.isfile(f"{folder}/judge/__init__.py") and not _os.path.isfile(f"{folder}/__init__.py"):
+            return [folder]
+    return []
+
+
+__path__ += _judge_folders()
 _judge_spec = _find_spec(".judge", __name__)  # not through the registry, so that `core.dag` can be imported alone
 
 
@@ -241,7 +255,7 @@ if not TYPE_CHECKING:  # a type checker would take any name for one of ours
         if name in _JUDGE_NAMES:
             _load(".support.judge_registry", __name__).require_judge()
         if name == "Lab":
-            with _load(".runtime.pools.local.head_start", __name__).importing_lab(_getframe(1)):
+            with _load(".runtime.pools.local.head_start", __name__).importing_lab(_sys._getframe(1)):
                 _load(_HOME[name], __name__)
         value = globals()[name] = getattr(_load(_HOME[name], __name__), name)
         return value

@@ -13,6 +13,7 @@ IMPORT = re.compile(r"(?m)^ *(from [\w.]+ import (?:\([^)]*\)|.*)|import [\w.]+.
 
 def sources() -> dict[Path, str]:
     files = [file for file in TESTS.rglob("*.py") if not file.is_relative_to(TESTS / "released")]
+    files += TESTS.parent.glob("extensions/judge/tests/**/*.py")
     return {file: file.read_text("utf-8") for file in files}
 
 
@@ -53,6 +54,6 @@ def test_there_is_one_fixture_named_lab():
 
 
 def test_make_bench_finds_the_scripts_that_need_no_arguments_and_no_rivals():
-    names = set(find_benchmarks())
+    names = {module.rpartition(".")[2] for module in find_benchmarks()}
     assert {"maps", "noise", "queue_speed"} <= names
     assert not names & {"page", "study_profile", "overhead"}  # a helper, one that needs a file, and one with rivals

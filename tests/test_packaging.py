@@ -15,6 +15,8 @@ from packaging.utils import canonicalize_name
 
 ROOT = Path(__file__).parents[1]
 PYPROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))
+JUDGE = tomllib.loads((ROOT / "extensions/judge/pyproject.toml").read_text("utf-8"))
+HOMES = {"workbench": ROOT / "hexdag_lab", "judge": ROOT / "extensions/judge/src"}
 LOCK = (ROOT / "requirements.lock").read_text("utf-8")
 # One requirement a line: no comments, continued lines joined, no options.
 LOCKED = re.findall(r"(?m)^[^\s-].*$", re.sub(r"(?m)^ *#.*\n", "", LOCK).replace("\\\n", " "))
@@ -29,6 +31,7 @@ NAMED = [
         if Requirement(text).name != PYPROJECT["project"]["name"]
     ),  # an extra of ours is named by its own line
     *PYPROJECT["dependency-groups"]["docs"],
+    *JUDGE["project"]["dependencies"],
 ]
 
 
@@ -59,10 +62,18 @@ def test_a_small_installation_has_the_bounds_of_the_whole_one() -> None:
     assert set(PYPROJECT["dependency-groups"]["small"]) < set(PYPROJECT["project"]["dependencies"])
 
 
-def test_a_light_installation_lacks_five_packages_and_has_the_bounds_of_the_others() -> None:
+def test_a_light_installation_lacks_three_packages_and_has_the_bounds_of_the_others() -> None:
     differences = set(PYPROJECT["dependency-groups"]["light"]) ^ set(PYPROJECT["project"]["dependencies"])
     names = sorted(Requirement(text).name for text in differences)
-    assert names == ["jupyterlab", "matplotlib", "optuna", "scikit-learn", "scipy"]
+    assert names == ["jupyterlab", "matplotlib", "scipy"]
+
+
+def test_neither_package_makes_pip_look_for_the_other() -> None:
+    projects = (PYPROJECT["project"], JUDGE["project"])
+    for project, other in (projects, projects[::-1]):
+        extras = project.get("optional-dependencies", {}).values()
+        names = {Requirement(text).name for texts in (project["dependencies"], *extras) for text in texts}
+        assert other["name"] not in names
 
 
 @pytest.mark.parametrize(("name", "release"), [("httpx", "1.0"), ("linkify-it-py", "3.0")])
@@ -90,25 +101,31 @@ def test_no_contract_is_excused() -> None:
 
 
 #: imported only where the user's own value or environment has brought them
-BROUGHT_BY_THE_USER = {"botocore", "polars", "pyarrow", "pytz", "requests", "torch"}
+BROUGHT_BY_THE_USER = {"botocore", "polars", "pyarrow", "pytz", "requests", "sklearn", "torch"}
 #: modules whose package is a fixed part of a declared one
 PARTS = {"distributed": "dask", "mcp_types": "mcp", "annotationlib": "hexdag-lab"}  # the last is of Python 3.14
 
 
 @pytest.mark.slow
-def test_every_package_that_is_imported_is_declared() -> None:
-    """Else it is there only while something else wants it. The extra `dev` does not count: users lack it."""
+@pytest.mark.parametrize("home", HOMES)
+def test_every_package_that_is_imported_is_declared(home: str) -> None:
+    """Else it is there only while something else wants it. The extras for developers and tutorials do not count."""
     project, owners = PYPROJECT["project"], packages_distributions()
-    extras = [text for extra, texts in project["optional-dependencies"].items() if extra != "dev" for text in texts]
-    declared = {canonicalize_name(Requirement(text).name) for text in (*project["dependencies"], *extras)}
+    optional = project["optional-dependencies"]
+    extras = [text for extra in optional.keys() - {"dev", "tutorials"} for text in optional[extra]]
+    if home == "judge":
+        extras += JUDGE["project"]["dependencies"]
+    declared = {
+        canonicalize_name(Requirement(text).name) for text in (project["name"], *project["dependencies"], *extras)
+    }
     imported = {
         name.partition(".")[0]
-        for path in (ROOT / "hexdag_lab").rglob("*.py")
+        for path in HOMES[home].rglob("*.py")
         if "template" not in path.parts  # the user's own files, once they are copied
         for statement in ast.walk(ast.parse(path.read_text("utf-8")))
         for name in imported_names(statement)
     }
-    assert {"pandas", "sklearn"} <= imported
+    assert "pandas" in imported
     undeclared = []
     for module in sorted(imported - sys.stdlib_module_names - BROUGHT_BY_THE_USER - {"", "hexdag_lab"}):
         packages = [PARTS[module]] if module in PARTS else owners.get(module, [])
@@ -136,7 +153,8 @@ def test_the_version_is_the_same_everywhere() -> None:
         json.loads((ROOT / "extensions/package-lock.json").read_text("utf-8"))["packages"]["jupyterlab"]["version"],
         json.loads((extension / "package.json").read_text("utf-8"))["version"],
     }
-    for module in (ROOT / "hexdag_lab/__init__.py", extension / "hexdag_jupyterlab/__init__.py"):
+    judge = HOMES["judge"] / "hexdag_lab/judge/__init__.py"
+    for module in (ROOT / "hexdag_lab/__init__.py", judge, extension / "hexdag_jupyterlab/__init__.py"):
         versions.update(re.findall(r'__version__ = "(.*)"', module.read_text("utf-8")))
     assert len(versions) == 1
 
@@ -151,11 +169,11 @@ SHARED_NAMES = {
 def test_no_two_types_have_one_name() -> None:
     """A reader who finds `Held` in an annotation should not have to look which of six it is."""
     homes: dict[str, list[str]] = {}
-    for path in sorted((ROOT / "hexdag_lab").rglob("*.py")):
+    for path in sorted(path for home in HOMES.values() for path in home.rglob("*.py")):
         for name in types_in(ast.parse(path.read_text("utf-8"))):
             homes.setdefault(name, []).append(str(path.relative_to(ROOT)))
     twice = {name: paths for name, paths in homes.items() if len(paths) > 1 and name not in SHARED_NAMES}
-    assert not twice, "rename one of each; a released name can stay as an alias: `Old = New`"
+    assert not twice, "rename one of each"
 
 
 def types_in(module: ast.Module) -> list[str]:

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-PACKAGE = Path(__file__).parents[1] / "hexdag_lab"
+ROOT = Path(__file__).parents[1]
 SOURCES = {".py", ".js", ".ts", ".tsx", ".css", ".md"}
 #: A word of a sentence, or a part of a name in any style of case.
 PRONOUN = re.compile(
@@ -27,11 +27,11 @@ def lines_with_pronouns(text: str) -> list[str]:
 
 def test_no_name_or_text_calls_the_user_she() -> None:
     found = {}
-    for file in PACKAGE.rglob("*"):
+    for file in (*ROOT.glob("hexdag_lab/**/*"), *ROOT.glob("extensions/judge/src/**/*")):
         if file.suffix not in SOURCES or "bundles" in file.parts or file.name == "stored_names.py":
             continue
         if lines := lines_with_pronouns(file.read_text("utf-8")):
-            found[file.relative_to(PACKAGE).as_posix()] = lines
+            found[file.relative_to(ROOT).as_posix()] = lines
     assert found == {}
 
 

@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.support.judge_registry import has_judge
 
 HEAVY = ("anthropic", "dask", "distributed", "ipywidgets", "openai", "panel", "pydantic_ai")
 #: the names that users rely on
@@ -50,7 +51,6 @@ PROMISED = [
     "UnboundParameter",
     "UnknownNode",
     "WouldBlock",
-    "check",
     "context",
     "diff",
     "node",
@@ -63,11 +63,13 @@ def test_all_is_sorted_and_complete() -> None:
         alias.name
         for part in ast.walk(source)
         if isinstance(part, ast.ImportFrom) and part.level
+        if has_judge() or not part.module.startswith("judge.")
         for alias in part.names
     }
     assert hx.__all__ == sorted(hx.__all__)
     assert set(hx.__all__) == typed, "what type checkers see is what there is"
     assert set(PROMISED) <= set(hx.__all__) <= set(dir(hx))
+    assert ("check" in hx.__all__) == has_judge()
     for name in hx.__all__:
         assert getattr(hx, name) is getattr(hx, name)
     public = {name for name, value in vars(hx).items() if name[0] != "_" and not isinstance(value, types.ModuleType)}

@@ -145,10 +145,11 @@ def test_no_module_imports_itself_by_way_of_others():
 def declared_as_any(*names):
     """The parameters, variables and attributes with one of these names whose type is `Any`, as "file: name"."""
     files = [*(ROOT / "hexdag_lab").rglob("*.py"), *(ROOT / "extensions/jupyterlab/hexdag_jupyterlab").glob("*.py")]
+    files += (ROOT / "extensions/judge/src").rglob("*.py")
     for file in files:
         source = file.read_text(encoding="utf-8")
         for name in re.findall(rf"\b_?({'|'.join(names)}): \"?Any\b", source):
-            yield f"{file.relative_to(ROOT).as_posix().removeprefix('hexdag_lab/')}: {name}"
+            yield f"{file.relative_to(ROOT).as_posix().rpartition('hexdag_lab/')[2]}: {name}"
 
 
 def test_no_lab_run_or_part_of_them_has_lost_its_type():

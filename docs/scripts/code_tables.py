@@ -27,7 +27,12 @@ import hexdag_lab
 from hexdag_lab.core.base.errors import REFUSALS
 from hexdag_lab.core.machine import events
 
-PACKAGE = Path(hexdag_lab.__file__).parent
+#: the dotted name of each source file, of the workbench and of the judge
+MODULES = {
+    file: ".".join(file.relative_to(Path(folder).parent).with_suffix("").parts)
+    for folder in hexdag_lab.__path__
+    for file in Path(folder).rglob("*.py")
+}
 BAR = r"\|"  #: a bar that does not end a cell
 
 
@@ -107,8 +112,7 @@ def refusals(source: str) -> Iterator[Refusal]:
 
 def refusal_table() -> str:
     """One row for each refusal that has a rule, in the order of the rules."""
-    files = sorted(PACKAGE.rglob("*.py"))
-    found = sorted({one for file in files for one in refusals(file.read_text("utf-8")) if one.rule.strip("…")})
+    found = sorted({one for file in MODULES for one in refusals(file.read_text("utf-8")) if one.rule.strip("…")})
     rows = [(f"`{one.rule}`", f"`{one.error}`", one.message, one.fix) for one in found]
     return table(("rule", "error", "message", "fix"), rows)
 
@@ -120,12 +124,11 @@ def refusal_table() -> str:
 def homes() -> dict[str, str]:
     """The module of each class of the package, by its name. Protocols and widgets are never returned."""
     modules = {}
-    for file in sorted(PACKAGE.rglob("*.py"), key=lambda file: "publish" in file.parts):  # users get these
+    for file in sorted(MODULES, key=lambda file: "publish" in file.parts):  # users get these
         if "widgets" in (file.parent.name, file.stem):
             continue
-        module = ".".join(file.relative_to(PACKAGE.parent).with_suffix("").parts)
         names = re.findall(r"(?m)^class (\w+)\b(?!\(Protocol)", file.read_text("utf-8"))
-        modules |= dict.fromkeys(names, module)
+        modules |= dict.fromkeys(names, MODULES[file])
     return modules
 
 

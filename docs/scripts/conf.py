@@ -28,7 +28,10 @@ project = "hexdag-lab"
 copyright = "the hexdag-lab authors, Apache-2.0"
 extensions = ["myst_nb", "sphinx.ext.autodoc", "sphinx.ext.napoleon", "sphinxarg.ext", "code_tables", "offline"]
 root_doc = "docs/index"
+#: the pages whose tables the navigation is made of
+MAPS = (root_doc, "extensions/judge/README")
 include_patterns = ["*.md", "docs/**.md", "notebooks/*.ipynb", "extensions/*/README.md"]
+include_patterns += [f"extensions/judge/{pages}" for pages in ("*.md", "docs/*.md", "notebooks/*.ipynb")]
 exclude_patterns = [".*", "build", "dist", "**/.ipynb_checkpoints"]
 
 html_theme = "furo"
@@ -80,9 +83,9 @@ def navigation(page: str) -> str:
 
 
 def prepare(app: Sphinx, page: str, source: list[str]) -> None:
-    """Give the map its navigation, and leave out the diagrams that forges draw: the tables below them say the same,
+    """Give a map its navigation, and leave out the diagrams that forges draw: the tables below them say the same,
     and what draws them in a browser would have to come from another host."""
-    if page == root_doc:
+    if page in MAPS:
         source[0] += "\n\n" + navigation(source[0])
     source[0] = re.sub(r"(?ms)^```mermaid\n.*?^```\n", "", source[0])
 

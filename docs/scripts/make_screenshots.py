@@ -26,13 +26,15 @@ from playwright.sync_api import Browser, Page, sync_playwright
 import hexdag_lab as hx
 from docs.scripts import finding_scenes, scene_cells
 from docs.scripts.health_scene import two_weeks
-from hexdag_lab.demo.project import new_notebook
+from hexdag_lab.judge.cli.demo_project import new_notebook
 from hexdag_lab.testing.endpoint import Script, ScriptedEndpoint
 from tests.browser.conftest import CHROMIUM, QUIET, JupyterLab, Serving, starting
 from tests.docs import research_picture
 from tests.tools.desk import chat
 
 IMAGES = Path(__file__).parents[1] / "images"
+JUDGE_IMAGES = Path(__file__).parents[2] / "extensions" / "judge" / "docs" / "images"
+JUDGE_PICTURES = ("check", "one-cell", "prompt")
 INCIDENT = Path(__file__).parents[2] / "notebooks" / "00_an_incident.ipynb"
 PATIENCE = 300_000  # milliseconds
 BARS = 125  #: the height of JupyterLab's own bars, in pixels
@@ -156,7 +158,8 @@ def shoot(page: Page, name: str) -> None:
 def save(png: bytes, name: str) -> None:
     """Write a picture with 256 colours, which are enough for a screen and make the file much smaller."""
     picture = Image.open(io.BytesIO(png)).convert("RGB")
-    picture.quantize(method=Image.Quantize.MAXCOVERAGE, kmeans=1).save(IMAGES / f"{name}.png", optimize=True)
+    folder = JUDGE_IMAGES if name in JUDGE_PICTURES else IMAGES
+    picture.quantize(method=Image.Quantize.MAXCOVERAGE, kmeans=1).save(folder / f"{name}.png", optimize=True)
 
 
 def draw_difference() -> None:

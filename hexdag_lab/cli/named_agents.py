@@ -15,6 +15,7 @@ from hexdag_lab.command_agents.agent import CommandAgent
 from hexdag_lab.command_agents.programs import PROGRAMS
 from hexdag_lab.core.studies.reviewers import RULES
 from hexdag_lab.lab.file_support import built_in_agent, built_in_names
+from hexdag_lab.support.judge_registry import JUDGE_AGENTS
 
 from .parser import CommandParser
 
@@ -93,7 +94,7 @@ def _is_model(text: str, options: argparse.Namespace) -> bool:
 
 
 def _agent(text: str, options: argparse.Namespace, taken: list[str]) -> Agent:
-    if text in built_in_names():
+    if text in (*built_in_names(), *JUDGE_AGENTS):
         return built_in_agent(text)
     if _is_assistant(text):
         assistant = CommandAgent(text, cost=_cost_of_program(text, options))

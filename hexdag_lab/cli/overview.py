@@ -6,6 +6,7 @@ import textwrap
 from collections.abc import Mapping
 
 from hexdag_lab.lab.lab import DEFAULT_STORE
+from hexdag_lab.support.judge_registry import has_judge
 
 USAGE = "hexdag-lab [--store URL] COMMAND [ARGUMENTS]"
 DESCRIPTION = (
@@ -20,13 +21,14 @@ TASKS = {
     "Review and decide": "inbox vote ask-again answer tell steer remove-notes try pull judge trust simulate-votes",
     "Run a graph": "demo new run serve runs attach retry rerun run-stale set-result revert finish",
     "Read what has happened": "result steps items conversation calls diff compare code story replay audit",
-    "Check and improve a prompt or a notebook": "check improve history experiments submit finish-study "
-    "stop-study extend-study stop-experiment discard",
+    "Improve a score": "improve experiments submit finish-study stop-study extend-study stop-experiment discard",
     "Work in a team": "invite note flag unflag leave-study",
     "Work as an agent": "mcp study experiment inspect tool key",
     "Keep a lab running": "doctor up down pause resume standby worker",
     "Look after the store": "du prune gc compact delete export import repair",
 }
+#: the commands that are listed only if the judge is installed
+JUDGE_TASKS = {"Check a notebook or script": "check history"}
 #: those that everybody needs; with their tasks, they fill a screen of 25 rows
 COMMON = frozenset({"add", "cases", "rate", "test", "health", "inbox", "vote", "demo", "new", "run", "serve"})
 OPTIONS = {
@@ -37,9 +39,10 @@ OPTIONS = {
 
 def overview(commands: Mapping[str, str], *, everything: bool) -> str:
     """Return the help for some commands, each with what it does."""
+    tasks = TASKS | JUDGE_TASKS if has_judge() else TASKS
     sections = {
         task: {name: commands[name] for name in names.split() if everything or name in COMMON}
-        for task, names in TASKS.items()
+        for task, names in tasks.items()
     }
     if everything:
         sections["Options"] = OPTIONS
@@ -50,7 +53,8 @@ def overview(commands: Mapping[str, str], *, everything: bool) -> str:
             lines += ["", f"{title}:", *(_row(name, text, indent) for name, text in rows.items())]
     lines += ["", "`hexdag-lab COMMAND --help` explains a command."]
     if not everything:
-        lines.append(f"`hexdag-lab --help --all` lists all {len(commands)}, such as up, steps, check and improve.")
+        count = sum(len(names.split()) for names in tasks.values())
+        lines.append(f"`hexdag-lab --help --all` lists all {count}, such as up, steps and improve.")
     return "\n".join(lines) + "\n"
 
 

@@ -1,41 +1,27 @@
-"""The one registry through which the rest of the package reaches the judge of files.
+"""The one registry through which the workbench reaches the judge of files.
 
-The judge is optional: its folder may be deleted, and graphs and queues never load it. So no module imports it. A caller
-loads a part by its name when it needs that part, and asks `has_judge` first if it can do without.
+The judge is a distribution of its own, `hexdag-lab-judge`, so no module imports it. Its entry point lists its parts. A
+caller loads a part by its name when it needs that part, and asks `has_judge` first if it can do without.
 """
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from functools import cache
 from importlib.util import find_spec
-from typing import Any
+from typing import Any, cast
 
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.base.lazy_modules import load_module
 
 _JUDGE = "hexdag_lab.judge"
-#: Each part as "module:name", below `judge`.
-PARTS = {
-    # commands
-    "check": "cli.check_file:check_file",
-    "history": "cli.file_history:run_command",
-    "improve": "cli.improve_file:improve_file",
-    "demo notebook": "cli.demo_story:run_demo",
-    "warm_parent": "plain_files.running.confinement.warm_parent:warm_parent",
-    "file_histories": "file_changes.histories:file_histories",
-    # screens, pages and widgets
-    "render": "views.screens:render",
-    "study_widget": "views.screens:study_widget",
-    "FilePages": "views.session.file_pages:FilePages",
-    "CellWaves": "widgets:CellWaves",
-    "History": "widgets:History",
-    # for the lab and its magics
-    "built_in_agents": "built_in_agents.listing:BUILT_IN_AGENTS",
-    "built_in_agent": "built_in_agents.listing:built_in_agent",
-    "built_in_names": "built_in_agents.listing:built_in_names",
-    "file_support": "file_changes.support:SUPPORT",
-    "record_calls_of": "plain_files.prompts.kernel_calls:record_calls_of",
-}
+_ENTRY_POINTS = "hexdag_lab.extensions"
+_NOT_INSTALLED = (
+    "this needs the judge of notebooks and scripts, which is not installed; "
+    "in a clone of hexdag-lab, run: pip install ./extensions/judge"
+)
+#: The names of its agents, as in `--with tuner`. Without the judge, they must not be taken for programs or models.
+JUDGE_AGENTS = ("features", "tuner", "prompts")
 
 
 @cache
@@ -49,14 +35,20 @@ def has_judge() -> bool:
 def require_judge() -> None:
     """Raise `HexdagError` if the judge is not installed."""
     if not has_judge():
-        raise HexdagError(
-            "this needs the judge of notebooks and scripts, but the folder hexdag_lab/judge is missing; "
-            "install hexdag-lab again"
-        )
+        raise HexdagError(_NOT_INSTALLED)
 
 
 def load_part(name: str) -> Any:
-    """Import one of the `PARTS` and return it. Raises `HexdagError` if the judge is not installed."""
+    """Import one of the judge's parts and return it. Raises `HexdagError` if the judge is not installed."""
     require_judge()
-    module, _, attribute = PARTS[name].partition(":")
+    module, _, attribute = _parts()[name].partition(":")
     return getattr(load_module(f"{_JUDGE}.{module}"), attribute)
+
+
+@cache
+def _parts() -> Mapping[str, str]:
+    from importlib.metadata import entry_points  # slow to import, and each command imports this module
+
+    for entry_point in entry_points(group=_ENTRY_POINTS, name="judge"):
+        return cast(Mapping[str, str], getattr(load_module(entry_point.module), entry_point.attr))
+    raise HexdagError(_NOT_INSTALLED)

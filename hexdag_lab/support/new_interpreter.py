@@ -17,10 +17,11 @@ def command(module: str, function: str, *arguments: str, first: str = "pass") ->
     standard = [entry for entry in sys.path if Path(entry).is_relative_to(sysconfig.get_path("stdlib"))]
     packages = [str(Path(entry).absolute()) for entry in sys.path if is_installation(entry)]
     path = [entry for entry in standard if entry not in packages] + packages
+    roots = [str(Path(folder).parent) for folder in sys.modules[PACKAGE.name].__path__]
     steps = [
         f"import sys; sys.path[:] = dict.fromkeys({path!r} + sys.path)",
         first,
-        f"sys.path.insert(0, {str(PACKAGE.parent)!r}); import {PACKAGE.name}; del sys.path[0]",
+        f"sys.path[:0] = {roots!r}; import {PACKAGE.name}; del sys.path[:{len(roots)}]",
         f"from {module} import {function}; {function}()",
     ]
     return [sys.executable, "-P", "-c", "; ".join(steps), *arguments]

@@ -20,7 +20,7 @@ from hexdag_lab.core.base.errors import HexdagError, NoRetry, SchemaError
 from hexdag_lab.core.base.field_types import encodable
 from hexdag_lab.core.base.secrets import masked_known, masked_text
 from hexdag_lab.core.base.wording import counted
-from hexdag_lab.core.dag.code.own_code import is_library_file
+from hexdag_lab.core.dag.code.own_code import PACKAGE_FOLDERS, is_library_file
 from hexdag_lab.core.dag.code.secrets import masked, masked_code
 from hexdag_lab.core.dag.options import name_of_error
 from hexdag_lab.core.machine import messages as ms
@@ -246,7 +246,7 @@ def frames_in(trace: str) -> list[str]:
 
 def user_frames(tb: TracebackType | None) -> str:
     """A traceback of this process as a trace, without the frames of this package and of IPython."""
-    own = (f"{_PACKAGE}{os.sep}", f"{os.sep}IPython{os.sep}")
+    own = [f"{folder}{os.sep}" for folder in (*PACKAGE_FOLDERS, f"{os.sep}IPython")]
     frames = [frame for frame in traceback.extract_tb(tb) if not any(part in frame.filename for part in own)]
     return _formatted(frames)
 
@@ -264,8 +264,6 @@ def _ours(filename: str) -> bool:
     return filename.startswith(_HERE) or filename.endswith(_ASYNCIO)
 
 
-_PACKAGE = Path(__file__).parents[1]
-_HERE = tuple(
-    f"{_PACKAGE / part}{os.sep}" for part in ("worker", "scores", "serialization", "core", "judge/plain_files")
-)
+_OWN_PARTS = ("worker", "scores", "serialization", "core", "judge/plain_files")
+_HERE = tuple(f"{Path(folder, part)}{os.sep}" for folder in PACKAGE_FOLDERS for part in _OWN_PARTS)
 _ASYNCIO = ("asyncio/runners.py", "asyncio/base_events.py")

@@ -16,13 +16,14 @@ import psutil
 
 PAGE = Path(__file__).parents[2] / "docs" / "benchmarks.md"
 DETAILS = Path(__file__).with_name("README.md")
+JUDGE_PAGE = Path(__file__).parents[2] / "extensions" / "judge" / "docs" / "benchmarks.md"
 
 
 def publish(name: str, text: str, page: Path | None = None) -> None:
     """Put a text between the marks of that name, without its goals; ValueError if the page has no such marks."""
     begin, end = f"<!-- {name}:begin -->", f"<!-- {name}:end -->"
     if page is None:
-        page = DETAILS if begin in DETAILS.read_text("utf-8") else PAGE
+        page = next((details for details in (DETAILS, JUDGE_PAGE) if begin in details.read_text("utf-8")), PAGE)
     before, mark, rest = page.read_text("utf-8").partition(begin)
     _, closing, after = rest.partition(end)
     if not mark or not closing:

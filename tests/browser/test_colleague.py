@@ -11,7 +11,6 @@ from playwright.sync_api import expect
 
 import hexdag_lab as hx
 from tests.lab.study.conftest import DAG, improved, slope
-from tests.runtime.kit import until
 
 from .conftest import PHONE, Pages, Serving
 
@@ -66,22 +65,6 @@ def test_a_colleague_gets_an_address_and_each_button_answers_on_his_first_screen
     button(hers, "Copy as Markdown").click()
     hers.get_by_text("Copied.").wait_for()
     assert (hers.evaluate("navigator.clipboard.readText()"), pages.errors) == (proposal.to_markdown(), [])
-
-
-def test_a_request_that_only_the_tuner_would_get_offers_more_time(served: Any, pages: Pages) -> None:
-    run, _, address = served
-    study = improved(run, sandbox=False, agents=[hx.Tuner()], experiments=4)
-    study.wait(60)
-    proposal = study.proposal or study.propose("e1")
-    phone = pages.open(f"{address}&page=Review&proposal={proposal.id}", **PHONE)
-    phone.get_by_label("Reason").fill("drop the scaler", timeout=60_000)
-    button(phone, "Ask for changes").tap()
-    expect(phone.get_by_text("tuner cannot read")).to_be_in_viewport(ratio=1)
-    expect(phone.get_by_label("Reason")).to_have_value("")
-    assert (proposal.requests, study.open) == ((), False)
-    button(phone, "Give it more time").tap()
-    until(lambda: len(study.experiments) > 4, 60)
-    assert pages.errors == []
 
 
 @pytest.mark.parametrize("screen", [PHONE, LAPTOP], ids=["phone", "laptop"])

@@ -14,7 +14,6 @@ from hexdag_lab.views.model import board
 from hexdag_lab.views.render.module import bundle_text
 from tests.browser.accessibility import axe, faults, no_faults, settled  # noqa: F401  # a fixture
 from tests.browser.phone import sideways
-from tests.judge.plain_files.samples import NEIGHBOURS, write_notebook
 from tests.lab.study.conftest import DAG, improved, slope
 
 from .conftest import PHONE, Pages, Serving
@@ -200,23 +199,6 @@ def test_components_stand_in_any_element_and_a_long_ledger_draws_only_rows_in_si
         "",
         "bye",
     ]
-
-
-def test_the_proposal_for_a_notebook_shows_her_cell_and_is_pulled_after_one_click(served, pages, tmp_path) -> None:
-    lab, address = served
-    path = write_notebook(tmp_path)
-    study = hx.improve(path, lab=lab, agents=[], sandbox=False)
-    study.submit(cells={6: NEIGHBOURS}, reason="the border is round").wait(60)
-    proposal = study.propose()
-    page = pages.open(f"{address}&page=Review&run={study.run.id}&proposal={proposal.id}")
-    expect(page.locator(".diff-line.added").last).to_contain_text("KNeighborsClassifier()", timeout=30_000)
-    shown = page.locator(".review").inner_text()
-    assert "cell [6]" in shown
-    assert not [word for word in ("plain_files", "NodeSpec", "test_predictions") if word in shown]
-    page.get_by_role("button", name="Approve").click()
-    page.get_by_text("Applied by dana.").wait_for()
-    study.run.pull(path)
-    assert "KNeighborsClassifier()" in path.read_text()
 
 
 @pytest.mark.slow

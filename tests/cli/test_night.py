@@ -10,7 +10,6 @@ from hexdag_lab.testing.endpoint import ScriptedEndpoint, ToolCall, in_turn
 from tests.agents.assistants import all_ended, stand_in
 from tests.agents.conftest import NEEDS_MODELS
 from tests.cli.conftest import until
-from tests.judge.plain_files.samples import write_notebook
 from tests.lab.study.conftest import DAG, improved, slope
 
 pytestmark = pytest.mark.slow
@@ -24,24 +23,6 @@ def ready(shell, monkeypatch):
     with hx.Lab(pool="inline") as lab:
         lab.start(DAG, run_id="fit").wait(30)
     return shell
-
-
-@pytest.mark.parametrize(
-    ("options", "missing"),
-    [
-        ("--with ./absent.sh", "needs the program ./absent.sh"),
-        ("--with codex", "needs the program codex"),
-        ("--with tunr", "or use features, tuner, prompts, claude"),
-        ("--url http://127.0.0.1:9/v1", "--url is for a model"),
-        pytest.param("--with openai:some-model", "OPENAI_API_KEY", marks=NEEDS_MODELS),
-        pytest.param("--with qwen --url http://127.0.0.1:9/v1 --key ABSENT_KEY", "ABSENT_KEY", marks=NEEDS_MODELS),
-    ],
-)
-def test_what_an_agent_lacks_is_named_before_anything_runs(shell, options, missing):
-    shell.environment.pop("OPENAI_API_KEY", None)
-    shell.environment["PATH"] = str(shell.home)
-    assert missing in shell("improve", "model.py", *options.split(), code=2)
-    assert not (shell.home / ".hexdag").exists()
 
 
 @NEEDS_MODELS
@@ -122,21 +103,6 @@ def test_the_refusal_of_a_runner_up_names_a_command_that_makes_way_for_it(propos
 def test_a_narrow_ledger_puts_the_reason_below_the_figures(proposed):
     proposed.environment["COLUMNS"] = "80"
     assert "\n    predict: a steeper line may fit the rows better" in proposed("experiments", "fit")
-
-
-def test_what_a_command_can_reach_is_said_before_the_start(shell):
-    write_notebook(shell.home)
-    command = shlex.join(stand_in(shell.home / "starts", "works"))
-    said = shell("improve", "circle.ipynb", "--with", command, "--check")
-    assert "outside the sandbox" in " ".join(said.split())  # the plan wraps
-
-
-@NEEDS_MODELS
-@pytest.mark.parametrize(("model", "is_unknown"), [("homemade", True), ("gpt-4o", False)])
-def test_a_cost_limit_without_a_price_is_pointed_out_at_once(shell, model, is_unknown):
-    with ScriptedEndpoint(lambda prompt: "") as endpoint:
-        said = shell("improve", "absent.py", "--with", model, "--url", endpoint.url, "--cost", "5", code=2)
-    assert ("--cost may not limit it" in said) == is_unknown
 
 
 @NEEDS_MODELS

@@ -3,6 +3,7 @@
 import re
 
 from hexdag_lab.cli.main import parser
+from hexdag_lab.support.judge_registry import has_judge
 
 
 def listed(text):
@@ -26,19 +27,12 @@ def test_the_help_fits_a_small_terminal(shell):
 def test_with_all_it_lists_every_command_once(shell):
     text = shell("--help", "--all")
     assert text == shell("--all", "--help") == shell("--all")
-    assert sorted(listed(text)) == sorted(parser().summaries), "give each command a task in cli/overview.py"
+    hidden = () if has_judge() else ("check", "history")
+    assert sorted([*listed(text), *hidden]) == sorted(parser().summaries), "give each command a task in cli/overview.py"
 
 
 def test_a_command_has_its_own_help(shell):
     assert shell("gc", "--help").startswith("usage: hexdag-lab gc [-h]")
-
-
-def test_the_help_of_improve_starts_with_the_file_and_fits_two_screens(shell):
-    shell.environment["COLUMNS"] = "80"
-    lines = shell("improve", "--help").splitlines()
-    assert [line.split()[0] for line in lines if line.startswith("  ")][:3] == ["FILE|RUN", "--check", "--yes"]
-    assert len(lines) < 2 * 25
-    assert max(map(len, lines)) <= 80
 
 
 def test_an_unknown_command_does_not_list_all_others(shell):

@@ -3,7 +3,6 @@
 import io
 import shlex
 from dataclasses import replace
-from types import SimpleNamespace
 
 import pytest
 from rich.console import Console
@@ -11,7 +10,6 @@ from rich.console import Console
 from hexdag_lab.cli.follow_study import progress_bar
 from hexdag_lab.cli.main import parser
 from hexdag_lab.cli.study_limits import advice_on_limits, is_short_search, limits_of
-from hexdag_lab.judge.cli.improve_file import _mention_earlier_change
 from hexdag_lab.lab.study.short_search import short_search_seconds
 from tests.core.machine.study_diary import StudyDiary
 
@@ -77,10 +75,3 @@ def test_no_extension_is_advised_for_a_lower_limit_or_a_study_that_has_ended():
 
 def test_an_extension_by_nothing_names_the_flags(shell):
     assert "--seconds 600" in shell("extend-study", "model", code=2)
-
-
-@pytest.mark.parametrize(("by", "is_told"), [("dana", True), ("tuner", False)])
-def test_she_learns_why_the_last_change_has_her_name(capsys, by, is_told):
-    study = SimpleNamespace(experiments=[SimpleNamespace(id="e1", by=by)])
-    _mention_earlier_change(study, "dana")
-    assert ("e1 is the change that the last study proposed" in capsys.readouterr().out) == is_told

@@ -1,5 +1,6 @@
 """The demo's story, held against what the shop, the model's server and the system have seen."""
 
+import getpass
 import json
 import re
 import signal
@@ -15,10 +16,10 @@ from hexdag_lab.demo import desk, desk_script
 from hexdag_lab.demo.shop import Shop
 from hexdag_lab.testing.endpoint import ScriptedEndpoint
 from tests.cli.conftest import shell, until
-from tests.demo.notebook_demo import ME
 from tests.demo.terminals import read_on, reader, words
 
 __all__ = ["shell"]  # the fixture
+ME = getpass.getuser()
 INLINE = ("demo", "desk", "--pool", "inline")
 QUESTION = "Pay this refund? [y/n]"
 REFUND = ("B-04", "refund")

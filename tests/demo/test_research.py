@@ -1,6 +1,7 @@
 """The research demo as a user meets it: in a pipe, on a terminal, in the dashboard, and with a live model."""
 
 import asyncio
+import getpass
 import re
 
 import httpx
@@ -10,11 +11,11 @@ import hexdag_lab as hx
 from hexdag_lab.demo import recording, research, team
 from hexdag_lab.testing.endpoint import Misbehaviour, ScriptedEndpoint
 from tests.cli.conftest import shell
-from tests.demo.notebook_demo import ME
 from tests.demo.record_answers import ask_everything
 from tests.demo.terminals import read_on, reader, words
 
 __all__ = ["shell"]  # the fixture
+ME = getpass.getuser()
 INLINE = ("demo", "research", "--pool", "inline", "--no-serve")
 QUESTION = "Add this node? [y/n]"
 pytestmark = pytest.mark.timeout(300)

@@ -26,15 +26,18 @@ import pytest
 from tests.docs.programs import NOTEBOOK, ROOT, run
 
 BENCHMARKS = ROOT / "tests" / "benchmarks" / "README.md"
-PAGES = sorted([*ROOT.glob("*.md"), BENCHMARKS, *(ROOT / "docs").rglob("*.md")])
-MANUAL = sorted((ROOT / "docs").rglob("*.md"))
+JUDGE = ROOT / "extensions" / "judge"
+JUDGE_BENCHMARKS = JUDGE / "docs" / "benchmarks.md"  #: like `BENCHMARKS`, it has no limit of words
+JUDGE_MANUAL = sorted((JUDGE / "docs").glob("*.md"))
+MANUAL = [*sorted((ROOT / "docs").rglob("*.md")), *JUDGE_MANUAL]
+PAGES = sorted([*ROOT.glob("*.md"), *JUDGE.glob("*.md"), BENCHMARKS, *MANUAL])
 RUNNABLE = [ROOT / "README.md", *(page for page in MANUAL if "```python" in page.read_text("utf-8"))]
 #: these take long, as pages go
 LONG = {"check.md", "clusters.md", "quickstart.md", "service.md", "stores.md", "studies.md"}
 #: Words, as `wc -w` counts them. The pages of the first week have their own limit, so that others cannot squeeze them.
 MAX_FIRST_WEEK_WORDS, MAX_OTHER_WORDS = 18_167, 67_233
 ARCHITECTURE = ROOT / "docs" / "architecture.md"
-JUDGE_ARCHITECTURE = ROOT / "docs" / "judge" / "architecture.md"
+JUDGE_ARCHITECTURE = JUDGE / "docs" / "architecture.md"
 NAMED = [ARCHITECTURE, JUDGE_ARCHITECTURE, ROOT / "CONTRIBUTING.md", ROOT / "tests" / "README.md"]
 
 
@@ -75,6 +78,16 @@ def test_the_map_leads_to_every_page() -> None:
     assert [p for p in pages if p != "index.md" and f"]({p})" not in index] == []
 
 
+def test_the_readme_of_the_judge_leads_to_each_of_its_pages() -> None:
+    readme = (JUDGE / "README.md").read_text("utf-8")
+    assert [page.name for page in JUDGE_MANUAL if f"](docs/{page.name})" not in readme] == []
+
+
+def test_the_manual_sends_its_users_to_the_judge_once() -> None:
+    pages = set((ROOT / "docs").glob("*.md")) - {ARCHITECTURE}
+    assert [page.name for page in pages for _ in re.findall(r"\]\(\S*extensions/judge", prose(page))] == ["index.md"]
+
+
 def first_week_pages() -> set[str]:
     index = (ROOT / "docs" / "index.md").read_text("utf-8")
     section = index.partition("## Your first week")[2].partition("\n## ")[0]
@@ -82,8 +95,8 @@ def first_week_pages() -> set[str]:
 
 
 def test_the_manual_keeps_to_its_limit_of_words() -> None:
-    words = {page.relative_to(ROOT / "docs").as_posix(): len(page.read_text("utf-8").split()) for page in MANUAL}
-    first_week = sum(words[page] for page in first_week_pages())
+    words = {name(page): len(page.read_text("utf-8").split()) for page in MANUAL if page != JUDGE_BENCHMARKS}
+    first_week = sum(words[f"docs/{page}"] for page in first_week_pages())
     fix = "cut what stands twice, or move a rare rule into a docstring; see docs/writing.md"
     assert first_week <= MAX_FIRST_WEEK_WORDS, fix
     assert sum(words.values()) - first_week <= MAX_OTHER_WORDS, fix
@@ -107,8 +120,8 @@ def test_tables_that_pages_share_with_the_code_are_the_same() -> None:
 
 
 def test_benchmarks_find_the_place_of_their_tables() -> None:
-    page = (ROOT / "docs" / "benchmarks.md").read_text("utf-8") + BENCHMARKS.read_text("utf-8")
-    sources = "".join(file.read_text("utf-8") for file in (ROOT / "tests" / "benchmarks").glob("*.py"))
+    page = "".join(file.read_text("utf-8") for file in (ROOT / "docs" / "benchmarks.md", BENCHMARKS, JUDGE_BENCHMARKS))
+    sources = "".join(file.read_text("utf-8") for home in (ROOT, JUDGE) for file in home.glob("tests/benchmarks/*.py"))
     named = re.findall(r'\b(?:publish|command)\("(\w+)"', sources)
     for mark in ("begin", "end"):
         assert set(re.findall(rf"<!-- (\w+):{mark} -->", page)) == {*named, "soak"}
@@ -126,7 +139,8 @@ def exists(word: str) -> bool:
     if word.startswith("hexdag_lab."):
         return imported(word)
     path, _, inside = word.partition("::")
-    file = next((f for f in (ROOT / "hexdag_lab" / path, ROOT / path) if f.is_file()), None)
+    homes = (ROOT / "hexdag_lab", JUDGE / "src" / "hexdag_lab", ROOT)
+    file = next((f for f in (home / path for home in homes) if f.is_file()), None)
     return file is not None and (not inside or defined(ast.parse(file.read_text("utf-8")), inside.split(".")))
 
 

@@ -8,14 +8,14 @@ from tests.agents.writers import in_order
 from tests.docs.readme import ANALYSTS, QUESTION, printed_by
 
 pytestmark = [*COMPUTES, pytest.mark.dask]
-CODE = "def differences(wines):\n    return wines.groupby('target').size().tolist()\n"
+CODE = "def prices(homes):\n    return homes.groupby('ocean_proximity').size().tolist()\n"
 
 
 def test_it_gets_a_reviewed_answer_which_a_restart_does_not_pay_for_again(tmp_path):
-    cells = [ANALYSTS, QUESTION, "print(differences.result(), differences.explanation())", "lab.close()"]
+    cells = [ANALYSTS, QUESTION, "print(prices.result(), prices.explanation())", "lab.close()"]
     script = in_order(Say(calls=[("run_python", {"code": CODE})]), Say("They differ in number."), Say(APPROVE))
     with StrictProvider(script) as provider:
         sessions = [printed_by(cells, tmp_path) for _ in range(2)]
-    assert all("[59, 71, 48] They differ in number." in printed for printed in sessions)
+    assert all("[9136, 6551, 5, 2290, 2658] They differ in number." in printed for printed in sessions)
     assert [asked.status for asked in provider.asked] == [200] * 3
     assert list(provider.asked[0].tools) == ["run_python"]  # OpenAI refuses the name "python"

@@ -21,7 +21,8 @@ from hexdag_lab.core.machine import events
 
 ROOT = Path(__file__).parents[2]
 DOCS = ROOT / "docs"
-REFERENCE = (DOCS / "api.md").read_text("utf-8")
+JUDGE = ROOT / "extensions" / "judge"
+REFERENCE = (DOCS / "api.md").read_text("utf-8") + (JUDGE / "docs" / "api.md").read_text("utf-8")
 PUBLIC = sorted(set(re.findall(r":: (hexdag_lab\.[\w.]+)", REFERENCE)))
 RETURNED = " ".join(re.findall(r"```\{returned\} (.+)", REFERENCE)).split()
 
@@ -160,6 +161,7 @@ def test_the_manual_uses_no_plumbing() -> None:
     assert r"\brun\.feed\b" in private
     old = "|".join(private)
     pages = [ROOT / "README.md", *DOCS.rglob("*.md"), *ROOT.glob("notebooks/*.ipynb")]
+    pages += [*JUDGE.glob("docs/*.md"), *JUDGE.glob("notebooks/*.ipynb")]
     assert [(page.name, use) for page in pages for use in re.findall(old, page.read_text("utf-8"))] == []
 
 

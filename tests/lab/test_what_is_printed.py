@@ -35,7 +35,7 @@ def test_a_command_can_print_to_a_terminal_in_ascii(monkeypatch):
     written = terminal(monkeypatch, "ascii")
     with pytest.raises(SystemExit, match="0"):
         main(["improve", "--help"])
-    assert b"--check" in written.getvalue()
+    assert b"--may-change" in written.getvalue()
     assert sys.stdout.errors != "strict"
 
 

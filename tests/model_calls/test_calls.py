@@ -227,14 +227,3 @@ def test_an_agent_sees_only_the_figures_of_a_run(inline_lab, model):
     inline_lab.add_agent(hx.Agent("scout"))
     (call,) = finish(inline_lab, model, plan).seen_by("scout").calls
     assert (call.cost, call.messages, call.answer) == (0.01, None, None)
-
-
-@pytest.mark.slow
-def test_a_checked_file_has_its_calls(model, tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
-    body = {"model": "metered", "messages": [{"role": "user", "content": "hello"}]}
-    script = f"import requests\nrequests.post('{model.url}/chat/completions', json={body})"
-    (tmp_path / "ask.py").write_text(script)
-    with hx.Lab(pool="inline", models=MODELS) as lab:
-        (call,) = hx.check("ask.py", lab=lab).calls
-    assert (call.messages, call.answer.strip(), call.cost) == (body["messages"], "0", 0.01)

@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from tests.judge.plain_files.samples import notebook_text
+from tests.notebook_files import notebook_text
 
 from .kernels import Kernel
 

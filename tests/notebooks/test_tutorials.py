@@ -17,7 +17,7 @@ from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
 ROOT = Path(__file__).parents[2]
-TUTORIALS = sorted(ROOT.glob("notebooks/[0-9]*.ipynb"))
+TUTORIALS = sorted([*ROOT.glob("notebooks/[0-9]*.ipynb"), *ROOT.glob("extensions/judge/notebooks/*.ipynb")])
 INSTALL = "pip install '.[tutorials]'"
 #: These parts of the package import the extras `llm` and `mcp`.
 OWN_EXTRAS = re.compile(r"hexdag_lab\.(llm|mcp)\b|from hexdag_lab import .*\b(llm|mcp)\b|\bhx\.LLMAgent\b")
@@ -67,7 +67,8 @@ def test_a_tutorial_names_its_extra_before_its_first_import_if_it_needs_one(
 @pytest.mark.parametrize(
     ("code", "is_needed"),
     [
-        ("import json\nfrom sklearn.svm import SVC\nimport hexdag_lab as hx", False),
+        ("import json\nimport pandas as pd\nimport hexdag_lab as hx", False),
+        ("from sklearn.svm import SVC", True),
         ("def load():\n    from vega_datasets import data", True),
         ("from hexdag_lab import mcp", True),
         ("hx.LLMAgent('scout')", True),

@@ -8,7 +8,8 @@ from collections.abc import Iterator
 from functools import cache
 from pathlib import Path
 
-SOURCES = ("hexdag_lab/**/*.py", "tests/**/*.py", "docs/*.md", "README.md")
+JUDGE_SOURCES = "extensions/judge/src/"
+SOURCES = ("hexdag_lab/**/*.py", "tests/**/*.py", "extensions/judge/**/*.py", "docs/*.md", "README.md")
 _FROM = re.compile(r"\bfrom (\.*)([\w.]*) import (\([^)]*\)|.*)")
 _IMPORT = re.compile(r"(?m)^\s*import (\w+\.[\w.]+)")
 _PUBLIC_NAME = re.compile(r"\bhx\.(\w+)")
@@ -17,8 +18,10 @@ _FIRST_WORD = re.compile(r"(?:^|[,(])\s*(\w+)")
 
 def find_importers(root: Path) -> defaultdict[str, set[str]]:
     """Return, for the path of each module, the paths of the files that import it."""
-    files = {file.relative_to(root).as_posix() for pattern in SOURCES for file in root.glob(pattern)}
-    imports = {file: set(_imports_in(file, (root / file).read_text("utf-8", errors="replace"))) for file in files}
+    paths = [file.relative_to(root).as_posix() for pattern in SOURCES for file in root.glob(pattern)]
+    files = {path.removeprefix(JUDGE_SOURCES): path for path in paths}  # by where an import looks for them
+    texts = {file: (root / path).read_text("utf-8", errors="replace") for file, path in files.items()}
+    imports = {file: set(_imports_in(file, text)) for file, text in texts.items()}
 
     @cache
     def home_of(module: str, name: str) -> str:
@@ -36,7 +39,8 @@ def find_importers(root: Path) -> defaultdict[str, set[str]]:
     importers = defaultdict[str, set[str]](set)
     for file, pairs in imports.items():
         for module, name in pairs:
-            importers[home_of(module, name)].add(file)
+            home = home_of(module, name)
+            importers[files.get(home, home)].add(files[file])
     return importers
 
 

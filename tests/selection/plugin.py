@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, get_args
 import pytest
 
 from tests.selection.changes import default_base, git
+from tests.selection.judge import JUDGE, is_judge_affected
 from tests.selection.priority import FIRST, GROUPS, Ranks, draw, priorities, rank_by_diff
 from tests.selection.tiers import Tier, may_hold, tier_of
 
@@ -21,6 +22,7 @@ if TYPE_CHECKING:
 LEFT_OUT = "left out"
 LEFT_OUT_FILE = "build/left-out.txt"
 BASE = pytest.StashKey[str]()
+HAS_JUDGE_TESTS = pytest.StashKey[bool]()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -28,7 +30,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group.addoption("--tier", choices=get_args(Tier), help="run only this tier")
     group.addoption("--shard", type=parse_shard, help="run only this part of the tests, such as 2/4")
     group.addoption("--time-limit", type=float, help="run changed tests first, and start none after so many seconds")
-    group.addoption("--changed-since", help="the base: it draws the lot, and --time-limit compares with it")
+    group.addoption("--changed-since", help="the base: it draws the lot, and changes count since it")
     group.addoption("--only-changed", action="store_true", help="with --time-limit, run only its first group")
 
 
@@ -41,8 +43,9 @@ def parse_shard(text: str) -> tuple[int, int]:
 
 def pytest_configure(config: pytest.Config) -> None:
     has_limit = config.option.time_limit is not None
-    needs_base = has_limit or config.option.tier in ("drawn", "by-diff")
+    needs_base = has_limit or config.option.tier in ("always", "drawn", "by-diff")
     config.stash[BASE] = find_base(config) if needs_base else ""
+    config.stash[HAS_JUDGE_TESTS] = needs_base and is_judge_affected(config.rootpath, config.stash[BASE])
     if has_limit:
         config.pluginmanager.register(TimeLimit(config))
 
@@ -59,10 +62,13 @@ def find_base(config: pytest.Config) -> str:
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
     """To load all test files takes each process longer than some tiers' tests."""
-    if not config.option.tier or not collection_path.match("test_*.py"):
+    tier = config.option.tier
+    if tier and collection_path.is_relative_to(config.rootpath / JUDGE) and not config.stash[HAS_JUDGE_TESTS]:
+        return True
+    if not tier or not collection_path.match("test_*.py"):
         return None
     file = collection_path.relative_to(config.rootpath).as_posix()
-    return None if may_hold(file, config.option.tier) else True
+    return None if may_hold(file, tier) else True
 
 
 @pytest.hookimpl(trylast=True)  # conftest.py adds marks

@@ -8,7 +8,7 @@ from hashlib import sha256
 from pathlib import Path, PurePosixPath
 from typing import NamedTuple
 
-from tests.selection.changes import Change, changes_since, newest_release
+from tests.selection.changes import Change, changes_since
 from tests.selection.imports import find_importers
 
 GROUPS = (
@@ -19,20 +19,23 @@ GROUPS = (
     "other tests",
 )
 FIRST, OF_CHANGED_CODE, OF_IMPORTERS, OF_REWORDED, OTHER = range(len(GROUPS))
+JUDGE_CODE, JUDGE_TESTS = "extensions/judge/src/hexdag_lab/judge/", "extensions/judge/tests"
 #: The tests of `hexdag_lab/a/b` are in `tests/a/b`, or else in `tests/a`. These paths have further ones.
 ALSO_TESTED_IN = {
     ".ci/": ("tests/selection",),
     "Makefile": ("tests/selection",),
-    "extensions/": ("tests/browser", "tests/extensions"),
+    "extensions/jupyterlab/": ("tests/browser", "tests/extensions"),
+    "extensions/tools/": ("tests/browser", "tests/extensions"),
+    "extensions/wheel/": ("tests/browser", "tests/extensions"),
     "hexdag_lab/command_agents/": ("tests/agents",),
     "hexdag_lab/core/": ("tests/lab", "tests/laws"),
     "hexdag_lab/core/machine/case_tests/": ("tests/queues",),
     "hexdag_lab/core/machine/queues/": ("tests/queues",),
     "hexdag_lab/core/machine/steps/": ("tests/tools",),
-    "hexdag_lab/judge/built_in_agents/feature_finder/": ("tests/judge/feature_finder",),
-    "hexdag_lab/judge/built_in_agents/prompt_writer/": ("tests/judge/prompts",),
-    "hexdag_lab/judge/built_in_agents/tuner/": ("tests/judge/tuner",),
-    "hexdag_lab/judge/plain_files/prompts/": ("tests/judge/prompts",),
+    f"{JUDGE_CODE}built_in_agents/feature_finder/": (f"{JUDGE_TESTS}/feature_finder",),
+    f"{JUDGE_CODE}built_in_agents/prompt_writer/": (f"{JUDGE_TESTS}/prompts",),
+    f"{JUDGE_CODE}built_in_agents/tuner/": (f"{JUDGE_TESTS}/tuner",),
+    f"{JUDGE_CODE}plain_files/prompts/": (f"{JUDGE_TESTS}/prompts",),
     "hexdag_lab/lab/notebook/": ("tests/notebooks",),
     "hexdag_lab/llm": ("tests/agents",),
     "hexdag_lab/mcp": ("tests/agents",),
@@ -41,14 +44,14 @@ ALSO_TESTED_IN = {
     "hexdag_lab/scores/": ("tests/worker",),
     "hexdag_lab/serialization/": ("tests/worker",),
     "hexdag_lab/views/": ("tests/browser",),
-    "hexdag_lab/judge/views/": ("tests/browser", "tests/views"),
-    "hexdag_lab/judge/cli/": ("tests/cli", "tests/demo"),
+    f"{JUDGE_CODE}views/": (f"{JUDGE_TESTS}/browser",),
+    f"{JUDGE_CODE}cli/": (f"{JUDGE_TESTS}/demo",),
     "hexdag_lab/worker/maps/": ("tests/maps",),
     "hexdag_lab/worker/queues/": ("tests/queues",),
     "hexdag_lab/worker/steps/": ("tests/tools",),
 }
 #: Whole programs, which tests get as parameters.
-PROGRAMS = ("tests/released/*/programs/*.py", "docs/*.md", "README.md")
+PROGRAMS = ("docs/*.md", "extensions/judge/docs/*.md", "README.md")
 #: One generated or new file must not outweigh all other changes.
 MAX_LINES = 200
 #: Neighbours stay together, because they share fixtures such as a JupyterLab. Whole files would make a slice narrow.
@@ -81,26 +84,24 @@ def rank_by_diff(root: Path, base: str) -> Ranks:
             tests.share(lines / len(importers), importer, weights[OF_IMPORTERS])
     # The more urgent groups come later, and overwrite the others.
     ranks = {file: (group, weight) for group in weights for file, weight in weights[group].items()}
-    return ranks | dict.fromkeys(_first_tests(root, changes), (FIRST, 1.0))
+    return ranks | dict.fromkeys(_first_tests(changes), (FIRST, 1.0))
 
 
-def _first_tests(root: Path, changes: Mapping[str, Change]) -> list[str]:
+def _first_tests(changes: Mapping[str, Change]) -> list[str]:
     found = [f"{path}::{name}" for path, change in changes.items() for name in change.tests]
     found += [path for path, change in changes.items() if change.lines and path.endswith(".md")]
-    if release := newest_release(root):
-        found += _paths(root, f"tests/released/{release}/programs/*.py")
     return found
 
 
 class _TestFinder:
-    """Finds what tests a file: test files, and the pages and released programs that tests run."""
+    """Finds what tests a file: test files, and the pages that tests run."""
 
     def __init__(self, root: Path) -> None:
         self._root = root
         self._by_folder = defaultdict[str, list[str]](list)
         self.importers = find_importers(root)
         self.runnable = set(_paths(root, *PROGRAMS))
-        for file in _paths(root, "tests/**/test_*.py"):
+        for file in _paths(root, "tests/**/test_*.py", f"{JUDGE_TESTS}/**/test_*.py"):
             self._by_folder[file.rpartition("/")[0]].append(file)
             self.runnable.add(file)
 
@@ -118,6 +119,8 @@ class _TestFinder:
     def _test_folders(self, path: str) -> list[str]:
         found = {folder for start, folders in ALSO_TESTED_IN.items() if path.startswith(start) for folder in folders}
         mirror = PurePosixPath("tests", path.removeprefix("hexdag_lab/").removeprefix("tests/"))
+        if path.startswith((JUDGE_CODE, JUDGE_TESTS)):
+            mirror = PurePosixPath(path.replace(JUDGE_CODE, f"{JUDGE_TESTS}/"))
         nearest = next(folder for folder in mirror.parents if (self._root / folder).is_dir())
         return sorted({*found, str(nearest)})
 

@@ -11,6 +11,7 @@ import pytest
 
 from tests.selection.changes import Change, changes_since, default_base, git
 from tests.selection.imports import find_importers
+from tests.selection.judge import is_judge_affected
 from tests.selection.priority import (
     BATCH_SIZE,
     FIRST,
@@ -73,6 +74,7 @@ def project(tmp_path):
     write(root, "hexdag_lab/worker/sums.py", MODULE)
     write(root, "hexdag_lab/lab/totals.py", "from hexdag_lab.worker.sums import total\n")
     write(root, "docs/page.md", PAGE)
+    write(root, "extensions/judge/tests/conftest.py", "")
     write(root, "tests/runtime/test_failover.py", ALONE)
     write(root, "pytest.ini", "[pytest]\naddopts = --import-mode=importlib -p xdist.plugin -p tests.selection.plugin")
     draw_share(root, 0)  # the first commit's hash differs each time, and so would its lot
@@ -176,7 +178,7 @@ def groups(root):
 
 
 def test_a_change_concerns_its_tests_and_then_those_of_its_importers(project):
-    importers = ["tests/views/test_sums.py", "tests/released/0ld/programs/sums.py", "docs/sums.md"]
+    importers = ["tests/views/test_sums.py", "docs/sums.md"]
     for file in importers:
         write(project, file, "from hexdag_lab.worker.sums import total")
     commit(project)
@@ -191,13 +193,9 @@ def test_a_move_ranks_below_a_change_of_code(project):
     assert groups(project) == {"tests/views/test_it.py": OF_CHANGED_CODE, "tests/worker/test_it.py": OF_REWORDED}
 
 
-def test_the_newest_releases_programs_and_a_changed_page_come_first(project):
-    programs = [f"tests/released/{git(project, 'rev-parse', name)[:8]}/programs/it.py" for name in ("HEAD~", "HEAD")]
-    for program in programs:
-        write(project, program, "")
-    commit(project)
+def test_a_changed_page_comes_first(project):
     write(project, "docs/page.md", PAGE.replace("1", "2"))
-    assert groups(project) == {programs[1]: FIRST, "docs/page.md": FIRST}
+    assert groups(project) == {"docs/page.md": FIRST}
 
 
 def test_a_clone_counts_changes_since_the_latest_release_and_a_branch_since_its_start(project, tmp_path):
@@ -346,6 +344,48 @@ def test_ci_runs_a_changed_test_after_further_commits_too_and_none_that_they_cou
     assert passed(make(project, "test-changed", "ONLY_CHANGED=1")) == [f"{FILE}::test_fixture"]
 
 
+@pytest.fixture
+def with_judge(project):
+    """The judge imports `totals`, which imports `sums`. Nothing imports `other`."""
+    write(project, "hexdag_lab/lab/other.py", MODULE)
+    write(project, "extensions/judge/src/hexdag_lab/judge/rows.py", "from hexdag_lab.lab.totals import total\n")
+    write(project, "extensions/judge/tests/test_judge.py", "def test_judge(): ...\n")
+    commit(project)
+    return project
+
+
+@pytest.mark.parametrize(
+    ("path", "is_affected"),
+    [
+        ("extensions/judge/src/hexdag_lab/judge/new.py", True),
+        ("extensions/judge/tests/test_judge.py", True),
+        ("hexdag_lab/lab/totals.py", True),
+        ("hexdag_lab/worker/sums.py", True),
+        ("hexdag_lab/views/static/file/page.tsx", True),
+        ("requirements.lock", True),
+        ("hexdag_lab/lab/other.py", False),
+        ("docs/page.md", False),
+        (FILE, False),
+    ],
+)
+def test_a_change_affects_the_judge_if_the_judge_has_or_imports_that_file(with_judge, path, is_affected):
+    write(with_judge, path, "from hexdag_lab.worker.sums import total\nchanged = True\n")
+    assert is_judge_affected(with_judge, "HEAD") == is_affected
+    assert is_judge_affected(with_judge, "")
+
+
+@pytest.mark.slow
+def test_ci_runs_the_judge_if_it_is_affected_and_test_all_always_does(with_judge):
+    def runs_judge(*command):
+        return any("test_judge" in test for test in passed(make(with_judge, *command, "BASE=HEAD")))
+
+    assert not runs_judge("test-always")
+    assert runs_judge("test-all")
+    write(with_judge, "hexdag_lab/worker/sums.py", MODULE.replace("sum(", "max("))
+    assert runs_judge("test-always")
+    assert not runs_judge("test")
+
+
 @pytest.mark.slow
 def test_make_test_loads_no_file_that_it_does_not_run(project):
     write(project, "tests/worker/test_broken.py", "import gone")
@@ -393,10 +433,10 @@ def test_ci_runs_every_stage_and_fails_if_one_does(project, failing):
     assert done.returncode == (1 if failing else 0)
 
 
-@pytest.mark.parametrize(("minutes", "left"), [("", 36), ("60", 57), ("1", 5)])
+@pytest.mark.parametrize(("minutes", "left"), [("", 31), ("60", 57), ("1", 3)])
 def test_ci_gives_the_lot_its_base_and_the_changed_tests_the_rest_of_its_time(project, minutes, left):
     lines = run_ci(project, CI_MINUTES=minutes, CI_BASE="main").stdout.splitlines()
-    assert {"ran test-drawn main", f"ran test-changed {left} main 1"} <= set(lines)
+    assert {"ran test-always main", "ran test-drawn main", f"ran test-changed {left} main 1"} <= set(lines)
 
 
 def test_the_help_begins_with_what_a_contributor_needs(project):

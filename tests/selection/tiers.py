@@ -88,7 +88,7 @@ DRAWN_SHARE = 0.1
 
 
 def tier_of(test: str, marks: Set[str], base: str = "") -> Tier:
-    """Return the tier of a test, whose id starts with `tests/`. `base` is the commit that draws the lot."""
+    """Return the tier of a test, whose id starts with its path. `base` is the commit that draws the lot."""
     if "local_llm" in marks:  # no tier's target runs these, and the last one promises nothing
         return "by-diff"
     if "alone" not in marks:  # the first two targets have no run without neighbours

@@ -1,20 +1,16 @@
 """A proposal as a pull request: its checks, its Markdown, its last screen in a terminal, and a colleague's review."""
 
-import io
 import re
 from dataclasses import replace
 
 import pytest
 from markdown_it import MarkdownIt
-from rich.console import Console
 
 import hexdag_lab as hx
 from hexdag_lab.core.evidence import text as evidence_text
 from hexdag_lab.core.evidence.evidence import Evidence
-from hexdag_lab.core.evidence.finding import doubt
 from hexdag_lab.core.machine.explain.markdown import as_text, with_code
 from hexdag_lab.core.studies.subject import TEST_ROWS
-from hexdag_lab.judge.views.render.terminal_verdict import print_verdict
 from hexdag_lab.views.model.review import review_data
 from hexdag_lab.views.render.terminal import rows_of
 from hexdag_lab.views.session.review_links import served_with
@@ -120,22 +116,6 @@ def test_a_line_breaks_neither_in_a_word_nor_in_a_number():
         assert " ".join(row.strip() for row in rows) == sentence
         assert max(map(len, rows)) <= width
         assert not [row for row in rows if row.strip().startswith(("%", "min"))]
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("warnings", [0, 12])
-def test_title_and_verdict_are_on_the_last_screen_below_any_diff(lab, warnings):
-    code = "def features(rows):\n" + "".join(f"    x{n} = {n}\n" for n in range(40)) + "    return rows\n"
-    handle = proposed(lab, code={"features": code})
-    proposal = handle.run_state.proposals[handle.id]
-    found = tuple(doubt("overlap", f"Warning {number}: {'a long story ' * 12}") for number in range(warnings))
-    proposal = replace(proposal, evidence=replace(proposal.evidence, found=found))
-    console = Console(file=io.StringIO(), force_terminal=True, color_system=None, width=80, height=25)
-    print_verdict(console, handle.run_state, proposal)
-    rows = console.file.getvalue().splitlines()
-    assert max(map(len, rows)) <= 80
-    assert {"Steeper", evidence_text.verdict_line(proposal.evidence)} < {*rows[-23:]}  # the question has two
-    assert sum("Warning" in row for row in rows) == warnings
 
 
 @pytest.mark.slow

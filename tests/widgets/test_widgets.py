@@ -4,94 +4,22 @@ from __future__ import annotations
 
 import io
 import sys
-import tempfile
 import threading
-from collections.abc import Iterator
 from functools import partial
-from pathlib import Path
 from types import ModuleType, SimpleNamespace
 from typing import Any
 
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.judge.plain_files.source.waves.progress import publishing
-from hexdag_lab.runtime.temporary_folders import CELLS_PREFIX, owned
 from tests.runtime.kit import until
-from tests.views.histories import record
+from tests.widgets.widgets_kit import Page, fit
+from tests.widgets.widgets_kit import lab_agents as lab_agents
+from tests.widgets.widgets_kit import run as run
+from tests.widgets.widgets_kit import show as show
+from tests.widgets.widgets_kit import widgets as widgets
 
 pytestmark = pytest.mark.slow  # Panel takes seconds to load
-
-
-def load() -> int:
-    return 1
-
-
-def fit(load: int, depth: int = 1) -> int:
-    return load + depth
-
-
-@hx.node(best="min")
-def score(fit: int) -> float:
-    return float(fit)
-
-
-class Page:
-    """One rendering of a widget."""
-
-    def __init__(self, widget: Any) -> None:
-        from bokeh.document import Document
-
-        self.widget, self.model = widget, widget.get_root(Document())
-        self.parts: dict[str, Any] = {}
-        self.answers: list[str] = []
-        widget._renderings[self.model.id].send = self._heard
-        self.say(t="hello")
-
-    def _heard(self, message: dict[str, Any]) -> None:
-        self.parts |= message.get("parts", {})
-        if message["t"] == "done":
-            self.answers.append(message["text"])
-
-    def say(self, **message: Any) -> None:
-        from panel.models.esm import DataEvent
-
-        self.widget._process_event(DataEvent(self.model, data=message))
-
-    def act(self, **message: Any) -> str:
-        self.answers.clear()
-        self.say(t="do", n=1, **message)
-        return str(until(lambda: self.answers)[0])
-
-    def close(self) -> None:
-        self.widget._cleanup(self.model)
-
-
-@pytest.fixture
-def widgets() -> Any:
-    from hexdag_lab import widgets
-
-    return widgets
-
-
-@pytest.fixture
-def lab_agents() -> list[hx.Agent]:
-    return [hx.Agent("sam")]
-
-
-@pytest.fixture
-def run(lab: hx.Lab) -> hx.Run:
-    run = lab.start(hx.Dag.of(load, fit, score))
-    run.wait(30)
-    return run
-
-
-@pytest.fixture
-def show() -> Iterator[Any]:
-    pages: list[Page] = []
-    yield lambda widget: pages.append(Page(widget)) or pages[-1]
-    for page in pages:
-        page.close()
 
 
 def test_a_selection_reaches_python_other_pages_and_references(widgets: Any, run: hx.Run, show: Any) -> None:
@@ -286,46 +214,6 @@ def test_the_agents_of_a_cached_lab_outlive_the_session_that_made_them() -> None
         document.destroy(None)
         assert module.__name__ not in sys.modules
         assert lab.agents["checker"].vote(None) == 3
-
-
-def test_the_widgets_of_a_file_follow_its_versions_and_its_run(
-    widgets: Any, lab: hx.Lab, show: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
-    path = tmp_path / "circle.ipynb"
-    record(lab, path, 1, 0.7)
-    waves, history = show(widgets.CellWaves(path, lab=lab)), show(widgets.History(str(path), lab=lab))
-
-    def progress() -> list[str]:
-        return [node["progress"] for node in waves.parts["file_waves"]["cells"]["nodes"]]
-
-    until(lambda: "file_waves" in waves.parts and "file_history" in history.parts)
-    with publishing(path, owned(tempfile.mkdtemp(prefix=CELLS_PREFIX))) as publish:
-        publish(3)
-        until(lambda: progress() == ["done", "running", "waiting"])
-    record(lab, path, 2, 0.8, "better")
-    until(lambda: waves.parts["file_waves"]["state"] == "The code of v2")
-    until(lambda: [version["verdict"] for version in history.parts["file_history"]["versions"]] == ["", "better"])
-
-
-@pytest.mark.parametrize(("by", "depth"), [(None, 2), ("sam", 2), ("dana", 1)])
-def test_a_history_restores_only_in_the_name_of_the_owner(
-    widgets: Any, lab: hx.Lab, show: Any, tmp_path: Path, by: str | None, depth: int
-) -> None:
-    path = tmp_path / "circle.ipynb"
-    record(lab, path, 1, 0.7)
-    history = record(lab, path, 2, 0.8)
-    page = show(widgets.History(history, by=by))
-    page.say(t="history", n=1, ask="restore", file=history.name, version=1)
-    until(lambda: page.answers)
-    assert f"max_depth={depth}" in path.read_text()
-
-
-def test_the_widgets_of_a_file_say_what_they_need(widgets: Any, run: hx.Run, lab: hx.Lab, tmp_path: Path) -> None:
-    with pytest.raises(TypeError, match=r'shows a file, not Run; name one, as in CellWaves\("churn.ipynb"\)'):
-        widgets.CellWaves(run)
-    with pytest.raises(FileNotFoundError, match="no history"):
-        widgets.History(tmp_path / "typo.ipynb", lab=lab)
 
 
 def test_health_shows_a_queue_and_refuses_another_run(widgets: Any, lab: hx.Lab, run: hx.Run, show: Any) -> None:

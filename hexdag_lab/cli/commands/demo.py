@@ -8,25 +8,33 @@ from importlib import import_module
 
 from hexdag_lab.agents.model_config import EXAMPLE, Endpoint
 from hexdag_lab.cli.parser import POOL, Commands
-from hexdag_lab.support.judge_registry import load_part
+from hexdag_lab.support.judge_registry import has_judge, load_part
 
 SEEDS = 2**32  #: scikit-learn takes no larger one
+DEMOS = {
+    "incident": "a team on one graph, which is the default",
+    "desk": "a queue of agents with tools",
+    "research": "a graph and the verdict on its prompt",
+}
+JUDGE_DEMOS = {"notebook": "a notebook is checked and improved"}
 SCRIPTED = {"incident": "hexdag_lab.cli.demo_incident", "desk": "hexdag_lab.cli.demo_desk"}
 
 
 def add(commands: Commands) -> None:
     """Add it to the parser."""
     demo = commands.add("demo", _demo, "see agents plan, act and wait for your yes; it needs no key")
+    demos = DEMOS | JUDGE_DEMOS if has_judge() else DEMOS
     demo.add_argument(
         "name",
         nargs="?",
         default="incident",
-        choices=("incident", "desk", "research", "notebook"),
-        help="incident (the default): a team on one graph; desk: a queue of agents with tools; research: a graph "
-        "and the verdict on its prompt; notebook: a notebook is checked and improved",
+        choices=(*DEMOS, *JUDGE_DEMOS),
+        metavar="NAME",
+        help="; ".join(f"{name}: {text}" for name, text in demos.items()),
     )
     demo.add_argument("--yes", action="store_true", help="approve without asking, unless a model wrote the code")
-    demo.add_argument("--seed", type=int, help="the seed for the notebook demo's split and its agents")
+    seed_help = "the seed for the notebook demo's split and its agents" if has_judge() else argparse.SUPPRESS
+    demo.add_argument("--seed", type=int, help=seed_help)
     demo.add_argument("--pool", **POOL)
     demo.add_argument("--run-id", default=None, help="the id of the run; default: the next free run-N")
     demo.add_argument(
@@ -40,7 +48,7 @@ def add(commands: Commands) -> None:
         "--model",
         default=None,
         metavar="NAME",
-        help=f"run research or notebook live with this model, such as {EXAMPLE}",
+        help=f"run a demo that is not scripted with this model, such as {EXAMPLE}",
     )
     demo.add_argument("--llm", default=None, metavar="URL", help="the OpenAI-compatible server that has the model")
     demo.add_argument("--llm-key", default=None, metavar="VARIABLE", help="the environment variable with its key")

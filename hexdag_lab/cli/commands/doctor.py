@@ -38,7 +38,7 @@ PACKAGE = "hexdag-lab"
 MIN_FREE = 2**30  #: bytes that should be free on the disk of a local store
 TIMEOUT = 5.0  #: seconds for a scheduler to accept a connection
 ANSWER_TIMEOUT = 10.0  #: seconds for it or a worker to answer a question
-NOT_IN_LIGHT = ("jupyterlab", "matplotlib", "optuna", "scikit-learn", "scipy")
+NOT_IN_LIGHT = ("jupyterlab", "matplotlib", "scipy")
 
 
 class CheckResult(NamedTuple):

@@ -19,18 +19,20 @@ from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.core.runs.sandbox import UNCONFINED, Sandbox
 from hexdag_lab.core.studies.terms import DEFAULT_COST, DEFAULT_EXPERIMENTS, describe_limit
 from hexdag_lab.lab import Experiment, Lab, Run, Study
-from hexdag_lab.support.judge_registry import load_part
+from hexdag_lab.support.judge_registry import has_judge, load_part
 from hexdag_lab.support.text_files import read_text
 
 POOL = '"dask", "inline" or a scheduler, if no process leads'
 USAGE = "%(prog)s (FILE | RUN OBJECTIVE) [OPTIONS] [-- SCRIPT'S ARGS]"
+RUN_USAGE = "%(prog)s RUN OBJECTIVE [OPTIONS]"
 SANDBOX_FLAGS = ("read", "env", "network", "gpu", "memory", "shared_memory")
 
 
 def add(commands: Commands) -> None:
     """Add them to the parser."""
-    improve = commands.add("improve", _improve, "let agents improve the score of a notebook, a script or a run")
-    improve.usage = USAGE
+    subjects = "a notebook, a script or a run" if has_judge() else "a run"
+    improve = commands.add("improve", _improve, f"let agents improve the score of {subjects}")
+    improve.usage = USAGE if has_judge() else RUN_USAGE
     improve.set_defaults(usage_error=improve.error, script_args=())
     # Each text fits one line of 80 columns, so that the help fits two screens.
     improve._option_string_actions["--help"].help = argparse.SUPPRESS  # its reader has found it
@@ -106,6 +108,18 @@ def _add_file_options(group: argparse._ArgumentGroup) -> None:
     add("--folds", type=int, metavar="N", help="for an experiment; default: 4, or 1 for a slow model")
     add("--in-place", action="store_true", help="no private copy: the file's writes and deletes count")
     add("--again", action="store_true", help="end its study, and measure the change on today's data")
+    if not has_judge():
+        _show_only_runs(group)
+
+
+def _show_only_runs(group: argparse._ArgumentGroup) -> None:
+    """Hide the options for files. They are still parsed, so that whoever passes them learns what to install."""
+    actions = {action.dest: action for action in group._group_actions}
+    for action in actions.values():
+        action.help = argparse.SUPPRESS
+    actions["run"].metavar = "RUN"
+    actions["run"].help = "the id of a run"
+    actions["may_change"].help = "the nodes that may change"
 
 
 def _add_terms(group: argparse._ArgumentGroup) -> None:

@@ -20,6 +20,7 @@ from hexdag_lab.lab import Experiment, Study
 from hexdag_lab.lab.agents.invitation import invited
 from hexdag_lab.lab.file_support import built_in_names
 from hexdag_lab.lab.lab import connection_of
+from hexdag_lab.support.judge_registry import JUDGE_AGENTS
 
 from .studies import POOL, chosen_study, leading_lab
 
@@ -82,7 +83,8 @@ def _newcomer(study: Study, options: argparse.Namespace) -> Agent | str:
     if name in hosts.HOSTS:
         study.lab.invite(name, name)
         return name
-    if name.isidentifier() and not (name in (*built_in_names(), *PROGRAMS) or options.url or shutil.which(name)):
+    known_names = (*built_in_names(), *JUDGE_AGENTS, *PROGRAMS)
+    if name.isidentifier() and not (name in known_names or options.url or shutil.which(name)):
         others = ", ".join(dict.fromkeys([*built_in_names(), *PROGRAMS, *hosts.HOSTS]))
         fix = f'add it in Python with lab.invite("{name}", None), or name one of {others} or a model'
         raise Refused(f"{name!r} is no member of this lab", rule="stranger", fix=fix)

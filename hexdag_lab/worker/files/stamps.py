@@ -23,6 +23,7 @@ from typing import BinaryIO
 
 from hexdag_lab.core.base.field_types import encodable
 from hexdag_lab.core.base.wording import and_more
+from hexdag_lab.core.dag.code.own_code import PACKAGE_FOLDERS
 from hexdag_lab.core.runs.files import PATTERNS, Files, LabLocation, Stamp, StampKind
 
 from .databases import LOGS, SUFFIXES, is_companion, may_be_locked
@@ -337,6 +338,5 @@ def _system() -> tuple[str, ...]:
 
 @cache
 def _installations() -> tuple[str, ...]:
-    package = os.path.dirname(os.path.dirname(os.path.dirname(__file__)))
-    roots = [package, *(os.path.join(prefix, name) for prefix in (sys.prefix, sys.base_prefix) for name in _IN_PREFIX)]
-    return tuple(os.path.join(root, "") for root in roots)
+    roots = [os.path.join(prefix, name) for prefix in (sys.prefix, sys.base_prefix) for name in _IN_PREFIX]
+    return tuple(os.path.join(root, "") for root in (*PACKAGE_FOLDERS, *roots))

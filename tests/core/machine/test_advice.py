@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import Any
 
 import pytest
 
-from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.code_review import CodeChange
 from hexdag_lab.core.evidence.evidence import Evidence, SimplerExperiment
 from hexdag_lab.core.evidence.finding import doubt, not_run
@@ -18,7 +16,6 @@ from hexdag_lab.core.votes.advice import Reviewer
 from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.core.votes.ballot import Choice
 from hexdag_lab.core.votes.policies.weights import Majority
-from hexdag_lab.demo.reviewers import POLICY, reviewers
 from hexdag_lab.views.model.card_model import standing
 from tests.core.machine.diary import Diary, spec
 from tests.core.machine.review import FIRST, Review
@@ -39,30 +36,6 @@ def rejecting(evidence: Evidence) -> set[str]:
 def test_all_approve_good_evidence_and_quote_it() -> None:
     assert rejecting(GOOD) == set()
     assert statistician(GOOD, CodeChange()).reason == "899 test rows confirm the gain: +0.07 to +0.13"
-
-
-@pytest.mark.parametrize(
-    ("flaw", "against", "passes"),
-    [
-        ({"verdict": "worse"}, {"statistician"}, False),
-        ({"verdict": "unclear"}, {"statistician"}, False),
-        ({"verdict": "unchecked", "interval": None}, {"statistician", "auditor"}, False),
-        ({"control": "changed"}, {"auditor"}, False),
-        ({"isolated": False}, {"auditor"}, False),
-        ({"cuts": ("Changed code can read labels.csv",)}, {"auditor"}, False),
-        ({"outdated": "the split has changed"}, {"auditor"}, False),
-        ({"seconds": (30.0, 105.0)}, {"engineer"}, True),
-        ({"much_worse": ("recall",), "metrics": FrozenDict({"recall": (0.9, 0.5)})}, {"engineer"}, True),
-        ({"simpler": SimplerExperiment("e2", 0.89, (4, 16), 1.0)}, {"engineer"}, True),
-    ],
-)
-def test_bad_evidence_loses_the_vote_and_a_cost_alone_is_outvoted(
-    flaw: dict[str, Any], against: set[str], passes: bool
-) -> None:
-    assert rejecting(replace(GOOD, **flaw)) == against
-    trusts = {reviewer.id.lower(): reviewer.trust for reviewer in reviewers()}
-    share = sum(trust for name, trust in trusts.items() if name not in against) / sum(trusts.values())
-    assert (share >= POLICY.q) == passes
 
 
 @pytest.mark.parametrize(

@@ -82,7 +82,7 @@ def test_no_other_module_decodes_a_kind():
     # Parsing the whole package would take many seconds.
     suspect = re.compile(r"fence *(<|>|[=!]=)|(<|>|[<>=!]=) *[\w.]*fence|WALKER|['\"]\(cases\)")
     found = []
-    for path in Path(hexdag_lab.__file__).parent.rglob("*.py"):
+    for path in (path for folder in hexdag_lab.__path__ for path in Path(folder).rglob("*.py")):
         source = path.read_text("utf-8")
         if path != Path(attempt_kind.__file__) and suspect.search(source):
             found += [f"{path}:{line}" for line in decoding_lines(source)]

@@ -12,8 +12,8 @@ from hexdag_lab.lab.notebook import copied_answers
 from hexdag_lab.serialization.column_digests import columns_digest
 from hexdag_lab.views.model.finding import finding_of
 from tests.agents.computing.kit import COMPUTES
-from tests.judge.plain_files.samples import notebook_text
 from tests.lab.notebook.asking_kit import PATIENCE, compute, team  # noqa: F401
+from tests.notebook_files import notebook_text
 
 pytestmark = [*COMPUTES, pytest.mark.slow]
 

@@ -8,7 +8,7 @@ from hexdag_lab import Refused
 from hexdag_lab.lab.pull.changed_cells import merged_cells
 from hexdag_lab.lab.pull.documents import document_of
 from hexdag_lab.lab.pull.region_merge import carry_over, merge_blocks, merge_cells, merge_module, with_user_edits
-from tests.judge.plain_files.samples import notebook_text
+from tests.notebook_files import notebook_text
 
 FIT = "model = Ridge(alpha=9, solver='svd')\nmodel.fit(X, y)\n"
 TUNED = FIT.replace("9", "1")

@@ -1,6 +1,6 @@
 """How long does `check FILE` take against plain runs, and how does it grow with the rows?
 
-python -m tests.benchmarks.check [rounds]
+python -m extensions.judge.tests.benchmarks.check [rounds]
 """
 
 from __future__ import annotations
@@ -17,8 +17,8 @@ from typing import NamedTuple
 
 import psutil
 
+from extensions.judge.tests.plain_files.samples import write_rows
 from tests.benchmarks.page import command, machine
-from tests.judge.plain_files.samples import write_rows
 
 ROWS = 20_000
 SAMPLING_SECONDS = 0.1

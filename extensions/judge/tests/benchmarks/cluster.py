@@ -1,6 +1,6 @@
 """How a study scales on a cluster, and how often a machine gets its table.
 
-python -m tests.benchmarks.cluster [experiments] [--write]
+python -m extensions.judge.tests.benchmarks.cluster [experiments] [--write]
 
 `dask scheduler` and the workers are processes of this machine. The lab's blobs are in its own memory, so the workers
 have to fetch them. The same experiments, which sleep in one fold, run on one worker and on eight, after one each that

@@ -1,6 +1,7 @@
 """Does an assistant that follows `keep` end with a better model than one that follows the printed score?
 
-    python -m tests.benchmarks.edit_series HOUSING.csv BOOKINGS.csv CREDIT.csv [--draws N] [--jobs N] [--write]
+    python -m extensions.judge.tests.benchmarks.edit_series HOUSING.csv BOOKINGS.csv CREDIT.csv [--draws N]
+        [--jobs N] [--write]
 
 Each draw takes some rows of a table, and tries all its edits in a random order. A rule keeps each edit or takes it
 back. The rows that were not drawn give the true gain of the last model. A precise figure needs more than a thousand

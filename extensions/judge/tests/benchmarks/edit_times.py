@@ -1,6 +1,7 @@
 """What do the first answer, a first check, a verdict and the start of `improve` cost, in plain runs?
 
-    python -m tests.benchmarks.edit_times [rounds] [--case NAME]... [--file FILE [OLD NEW]]... [--no-improve] [--write]
+    python -m extensions.judge.tests.benchmarks.edit_times [rounds] [--case NAME]... [--file FILE [OLD NEW]]...
+        [--no-improve] [--write]
 
 Each round has a new copy of the project, and times whole commands, with the start of Python. `--file` takes a notebook
 or script of your own, with its folder. Its edit replaces OLD with NEW, in the file or else in a module or a setting.
@@ -29,10 +30,10 @@ import numpy as np
 import pandas as pd
 import psutil
 
-from tests.benchmarks.check import HONEST
+from extensions.judge.tests.benchmarks.check import HONEST
+from extensions.judge.tests.plain_files.samples import notebook_text, write_rows
 from tests.benchmarks.commands import Usage, family_of, run_python
 from tests.benchmarks.page import machine, publish
-from tests.judge.plain_files.samples import notebook_text, write_rows
 
 ROWS = 8000
 CATEGORIES = {"meal": 4, "segment": 6, "channel": 4, "reserved": 8, "assigned": 9, "customer": 4}

@@ -1,6 +1,6 @@
 """How often does `check` call an edit without an effect "better", and how often does it find a real gain?
 
-    python -m tests.benchmarks.edit_verdicts [EDITS] [--write]
+    python -m extensions.judge.tests.benchmarks.edit_verdicts [EDITS] [--write]
 
 An edit without an effect swaps a column for another that is drawn in the same way, so both versions are equally good
 in expectation. Each edit of the first table has new rows, and goes through `hx.check` as the first look at them, where

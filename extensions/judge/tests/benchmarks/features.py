@@ -1,6 +1,6 @@
 """What do the default agents reach on whole pipelines, and what does FLAML reach on the raw table in the same time?
 
-    python -m tests.benchmarks.features TABLE.csv … [--seconds 180] [--one-core] [--only agents|flaml]
+    python -m extensions.judge.tests.benchmarks.features TABLE.csv … [--seconds 180] [--one-core] [--only agents|flaml]
 
 Each table begins with a numeric label. It becomes a script with a forest that drops dates and columns with many
 categories. A notebook of the same name is studied in its place, and must split the same rows as SCRIPT does.

@@ -1,6 +1,6 @@
 """How long does a history of 200 versions take to open, and how much room does it need?
 
-    python -m tests.benchmarks.history [versions]
+    python -m extensions.judge.tests.benchmarks.history [versions]
 
 The notebook has 40 cells and a module. Each version changes one argument, and has a check with the predictions for
 2,000 test rows. Opening reads the store anew, and prints every row. The goal is 1 s.
@@ -19,8 +19,8 @@ from contextlib import chdir
 from pathlib import Path
 
 import hexdag_lab as hx
+from extensions.judge.tests.file_changes.history.files import check_of, record, write
 from hexdag_lab.judge.file_changes.histories import history_lab
-from tests.judge.file_changes.history.files import check_of, record, write
 
 GOAL = 1.0  #: seconds
 ROUNDS = 5

@@ -1,6 +1,6 @@
 """What does `improve FILE` add to the time of the file's own cells?
 
-python -m tests.benchmarks.improve [rounds] [--write]
+python -m extensions.judge.tests.benchmarks.improve [rounds] [--write]
 """
 
 from __future__ import annotations
@@ -17,8 +17,8 @@ from contextlib import chdir, redirect_stdout
 from pathlib import Path
 
 import hexdag_lab as hx
+from extensions.judge.tests.plain_files.samples import CELLS, notebook_text, script_text, write_rows
 from tests.benchmarks.page import command, machine
-from tests.judge.plain_files.samples import CELLS, notebook_text, script_text, write_rows
 
 COLUMNS = 250
 WARM_UP = 5  #: experiments that do not count

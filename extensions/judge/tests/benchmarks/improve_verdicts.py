@@ -1,6 +1,6 @@
 """How often does `improve FILE` say "better" for another seed, or for no change?
 
-    python -m tests.benchmarks.improve_verdicts [STUDIES] [--write]
+    python -m extensions.judge.tests.benchmarks.improve_verdicts [STUDIES] [--write]
 
 A study without an effect proposes the best of three experiments. Each notebook has new rows and serves five studies,
 which then need no new plain run; they share its test rows, so only the notebooks are independent.
@@ -15,12 +15,12 @@ from contextlib import chdir, redirect_stdout
 from pathlib import Path
 
 import hexdag_lab as hx
+from extensions.judge.tests.plain_files.samples import CELLS, notebook_text, write_rows
 from hexdag_lab.judge.plain_files.judging.first_stage import prepare_folds, run_file
 from hexdag_lab.judge.plain_files.source.reading import file_request
 from hexdag_lab.judge.plain_files.study.opening import open_file_study, start_file_run
 from hexdag_lab.judge.plain_files.study.options import StudyOptions
 from tests.benchmarks.page import command
-from tests.judge.plain_files.samples import CELLS, notebook_text, write_rows
 
 STUDIES_EACH = 5
 

@@ -1,6 +1,6 @@
 """How much disk and memory does the study of a file with a large table need?
 
-python -m tests.benchmarks.large_table [megabytes] [--write]
+python -m extensions.judge.tests.benchmarks.large_table [megabytes] [--write]
 
 The study has one worker, and goes from the plan through one experiment to the pull. It runs on a table of that size,
 and on a tenth of it. Memory is the sampled peak of all processes, with shared pages counted once. It needs Linux.

@@ -1,6 +1,6 @@
 """How many studies with the built-in agents are "better" on labels that are noise?
 
-    python -m tests.benchmarks.noise [RESULTS] [--studies 200] [--jobs 2]
+    python -m extensions.judge.tests.benchmarks.noise [RESULTS] [--studies 200] [--jobs 2]
 
 Her script drops a text, a date and a category with hundreds of values, which the finder may take up. Every second
 study is a classification by AUC, where no model can truly gain. The others are regressions with a linear model that is

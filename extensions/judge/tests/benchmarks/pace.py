@@ -1,6 +1,6 @@
 """How fast does the tuner experiment, against the same fits in a plain loop, and against another checkout?
 
-    python -m tests.benchmarks.pace NOTEBOOK [--experiments 40] [--against CHECKOUT]
+    python -m extensions.judge.tests.benchmarks.pace NOTEBOOK [--experiments 40] [--against CHECKOUT]
 
 The notebook has its model in cells of their own, which use X_train, X_test, y_train and y_test. A study is timed from
 its first submission to its last result. The loop has one process with one thread on each core, and imports beforehand.
@@ -26,11 +26,11 @@ from pathlib import Path
 from sklearn.model_selection import KFold
 from threadpoolctl import threadpool_limits
 
+from extensions.judge.tests.benchmarks.features import cores
 from hexdag_lab.lab.pull.changed_cells import read_cells
-from tests.benchmarks.features import cores
 from tests.benchmarks.page import machine
 
-CHECKOUT = Path(__file__).parents[2]
+CHECKOUT = Path(__file__).parents[4]
 #: As text, because it also runs with release 0.3.
 STUDY = """import json, sys, time, hexdag_lab as hx
 assert hx.__file__.startswith({checkout!r}), hx.__file__

@@ -1,6 +1,6 @@
 """How often is an edit of a prompt without an effect called "better", if the model is noisy and its calls fail?
 
-    python -m tests.benchmarks.prompt_verdicts [EDITS] [--write]
+    python -m extensions.judge.tests.benchmarks.prompt_verdicts [EDITS] [--write]
 
 Each row has its own chance of a right answer. An idle edit draws that chance anew for some rows, so that both versions
 are equally good in expectation. Each edit has new rows, and is their first use, where the rule is the least strict.

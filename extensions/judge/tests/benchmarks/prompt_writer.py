@@ -1,6 +1,6 @@
 """How far the prompt writer gets with a real model, from a prompt that names no labels.
 
-python -m tests.benchmarks.prompt_writer FOLDER [--model NAME]
+python -m extensions.judge.tests.benchmarks.prompt_writer FOLDER [--model NAME]
 
 FOLDER has one notebook that scores a prompt, with its data. Its constant PROMPT is the reference prompt, and a
 comment above that, `# PROMPT = …`, has the one without labels. Set the variables that the notebook needs for its model.

@@ -1,6 +1,6 @@
 """How many of the mistakes in other people's files `hx.check` names, and what skore says of the same models.
 
-    python -m tests.benchmarks.public_files FOLDER [--skore]
+    python -m extensions.judge.tests.benchmarks.public_files FOLDER [--skore]
 
 FOLDER has a folder for each file, with its data and a `labels.json`:
 
@@ -22,7 +22,7 @@ import json
 from pathlib import Path
 
 import hexdag_lab as hx
-from tests.benchmarks.skore_checks import skore_issues
+from extensions.judge.tests.benchmarks.skore_checks import skore_issues
 
 
 def problems_of(path):

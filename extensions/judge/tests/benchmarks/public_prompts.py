@@ -1,6 +1,6 @@
 """In how many of other people's evaluations of a language model `check` finds the score.
 
-    python -m tests.benchmarks.public_prompts FOLDER [NUMBER ...] [--plain] [--write]
+    python -m extensions.judge.tests.benchmarks.public_prompts FOLDER [NUMBER ...] [--plain] [--write]
 
 public_prompts.csv lists the files that README.md reports on. FOLDER has a checkout for each, which is named by
 its number, with what the column `patched` says. Each file takes its server from OPENAI_BASE_URL or ANTHROPIC_BASE_URL.

@@ -1,6 +1,6 @@
 """What `check` answers on commits from public repositories, and whether it is right.
 
-    python -m tests.benchmarks.real_commits FOLDER [NUMBER ...] [--write]
+    python -m extensions.judge.tests.benchmarks.real_commits FOLDER [NUMBER ...] [--write]
 
 real_commits.csv lists the commits that README.md reports on. FOLDER has a git repository for each, which is
 named by its number. Its last two commits are the parent and the commit, both with what the column `patched` says.

@@ -1,6 +1,6 @@
 """How often is the verdict "better" with groups, time and cross-validation, without an effect and with one?
 
-    python -m tests.benchmarks.split_verdicts [STUDIES] [--write]
+    python -m extensions.judge.tests.benchmarks.split_verdicts [STUDIES] [--write]
 
 Each script is prepared once, for its holdout and its groups or blocks. A simulated study draws new labels, and new
 errors for two models on those rows: correlated at 0.8 within a group or from one day to the next. The gain shrinks the
@@ -17,13 +17,13 @@ import pandas as pd
 from scipy.optimize import brentq
 from scipy.signal import lfilter
 
+from extensions.judge.tests.plain_files.evaluations import FOLDS, GROUPS, TIME
+from extensions.judge.tests.plain_files.visits import READ, XY, prepare, write_script
 from hexdag_lab.core.evidence.verdict_rule import confidence_of, verdict_of
 from hexdag_lab.judge.plain_files.rows.time_order import longer_season
 from hexdag_lab.judge.plain_files.study.graph import scores_of
 from hexdag_lab.scores.comparison import compared
 from tests.benchmarks.page import command
-from tests.judge.plain_files.evaluations import FOLDS, GROUPS, TIME
-from tests.judge.plain_files.visits import READ, XY, prepare, write_script
 
 ROWS, CORRELATION = 2000, 0.8
 SCRIPTS = {

@@ -1,6 +1,6 @@
 """Where does the processor's time go in a tuned study of a notebook or script?
 
-    python -m tests.benchmarks.study_profile FILE [--experiments 40] [--stacks FILE]
+    python -m extensions.judge.tests.benchmarks.study_profile FILE [--experiments 40] [--stacks FILE]
 
 py-spy, of the group `bench`, samples the running threads of all processes, from the first import to the verdict. A
 sample counts for the first part below that its stack names. `--stacks` keeps them, for a flame graph.

@@ -1,6 +1,6 @@
 """How long is the `study` tool's answer after a team has worked on a notebook, and how long do its reviewers take?
 
-    python -m tests.benchmarks.team [EXPERIMENTS]
+    python -m extensions.judge.tests.benchmarks.team [EXPERIMENTS]
 
 The bookings are few and made up: neither figure depends on the rows. Tokens are our own high estimate.
 """
@@ -15,12 +15,12 @@ from tempfile import TemporaryDirectory
 import numpy as np
 
 import hexdag_lab as hx
+from extensions.judge.tests.plain_files.samples import notebook_text
 from hexdag_lab.agent_tools import tools
 from hexdag_lab.agent_tools.pages import size_of
 from hexdag_lab.agent_tools.toolbox import Toolbox
 from hexdag_lab.core.machine.proposals.advice import with_reviews
 from tests.benchmarks.page import command
-from tests.judge.plain_files.samples import notebook_text
 
 ROWS = 200
 COUNTS = """lead_time stays_in_weekend_nights stays_in_week_nights adults children babies is_repeated_guest

@@ -9,12 +9,12 @@ import pandas as pd
 import pytest
 from sklearn.metrics import log_loss, roc_auc_score, root_mean_squared_error
 
-from tests.benchmarks.search.__main__ import main
-from tests.benchmarks.search.bootstrap import errors
-from tests.benchmarks.search.contenders import Entry, Settings
-from tests.benchmarks.search.report import report
-from tests.benchmarks.search.sources import READERS
-from tests.benchmarks.search.tasks import TASKS
+from extensions.judge.tests.benchmarks.search.__main__ import main
+from extensions.judge.tests.benchmarks.search.bootstrap import errors
+from extensions.judge.tests.benchmarks.search.contenders import Entry, Settings
+from extensions.judge.tests.benchmarks.search.report import report
+from extensions.judge.tests.benchmarks.search.sources import READERS
+from extensions.judge.tests.benchmarks.search.tasks import TASKS
 
 ROWS = 200
 RNG = np.random.default_rng(0)

@@ -1,6 +1,6 @@
 """What do 40 experiments of the tuner gain, what does FLAML gain in the same time, and what is the lab's share of it?
 
-    python -m tests.benchmarks.tuner [TABLES]
+    python -m extensions.judge.tests.benchmarks.tuner [TABLES]
 
 Each table becomes a script with a default tree or linear model, and `hx.improve` studies it on one worker with one
 thread. The search sees half of the rows, and the other half gives the true gain. FLAML gets the same half, one thread,

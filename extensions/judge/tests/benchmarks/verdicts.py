@@ -1,6 +1,6 @@
 """How often does a study say "better": without an effect, and for a gain of four standard errors?
 
-    python -m tests.benchmarks.verdicts [HOLDOUTS] [--write]
+    python -m extensions.judge.tests.benchmarks.verdicts [HOLDOUTS] [--write]
 
 Each holdout has new rows, and its scores go to the rule in this process. The truth comes from 240,000 other rows and
 100 other fits: they give the true gain, and the size of a holdout on which that is four standard errors.

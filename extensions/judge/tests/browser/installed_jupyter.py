@@ -11,12 +11,11 @@ from typing import Any
 
 import pytest
 
-from tests.judge.plain_files.samples import notebook_text, write_rows
+from extensions.judge.tests.plain_files.samples import notebook_text, write_rows
+from tests.browser.conftest import JupyterLab, Pages, starting
 from tests.runtime.kit import until
 
-from .conftest import JupyterLab, Pages, starting
-
-WHEEL = Path(__file__).parents[2] / "extensions" / "wheel"
+WHEEL = Path(__file__).parents[4] / "extensions" / "wheel"
 PATIENCE = 120_000  # milliseconds
 LOAD = """import pandas as pd
 from sklearn.model_selection import train_test_split

@@ -8,7 +8,17 @@ from typing import Any
 import pytest
 from playwright.sync_api import expect
 
-from tests.browser.installed_jupyter import JARGON, LOAD, MODEL, NEIGHBOURS, PATIENCE, SCORE, opened, screenshot, server  # noqa: F401
+from extensions.judge.tests.browser.installed_jupyter import (  # noqa: F401
+    JARGON,
+    LOAD,
+    MODEL,
+    NEIGHBOURS,
+    PATIENCE,
+    SCORE,
+    opened,
+    screenshot,
+    server,
+)
 from tests.runtime.kit import until
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]

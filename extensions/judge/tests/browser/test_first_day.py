@@ -12,11 +12,10 @@ import pytest
 from playwright.sync_api import expect
 
 import hexdag_lab as hx
-from tests.browser.installed_jupyter import JARGON, PATIENCE, Notebook, screenshot, server  # noqa: F401
-from tests.judge.plain_files.samples import notebook_text
+from extensions.judge.tests.browser.installed_jupyter import JARGON, PATIENCE, Notebook, screenshot, server  # noqa: F401
+from extensions.judge.tests.plain_files.samples import notebook_text
+from tests.browser.conftest import JupyterLab, Pages
 from tests.runtime.kit import until
-
-from .conftest import JupyterLab, Pages
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 

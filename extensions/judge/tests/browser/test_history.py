@@ -9,14 +9,13 @@ import pytest
 from playwright.sync_api import expect
 
 import hexdag_lab as hx
+from extensions.judge.tests.browser.installed_jupyter import PATIENCE, opened, screenshot, server  # noqa: F401
+from extensions.judge.tests.views.histories import cells, record, record_week
 from hexdag_lab.judge.file_changes.histories import open_history
 from hexdag_lab.judge.file_changes.history.reading import read_code
-from tests.browser.installed_jupyter import PATIENCE, opened, screenshot, server  # noqa: F401
+from tests.browser.conftest import PHONE, Pages, Serving, run_cell, tab
 from tests.browser.phone import THUMB, seen, sideways
 from tests.runtime.kit import until
-from tests.views.histories import cells, record, record_week
-
-from .conftest import PHONE, Pages, Serving, run_cell, tab
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(400)]
 HOSTILE = "<img src=x onerror=alert(1)>"

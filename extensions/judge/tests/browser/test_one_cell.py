@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 from playwright.sync_api import expect
 
-from tests.browser.installed_jupyter import (
+from extensions.judge.tests.browser.installed_jupyter import (
     JARGON,
     LOAD,
     MODEL,
@@ -21,11 +21,10 @@ from tests.browser.installed_jupyter import (
     screenshot,
     write_notebook,
 )
-from tests.browser.installed_jupyter import opened as opened
-from tests.browser.installed_jupyter import server as server
+from extensions.judge.tests.browser.installed_jupyter import opened as opened
+from extensions.judge.tests.browser.installed_jupyter import server as server
+from tests.browser.conftest import PHONE, JupyterLab, Pages, Start, dashboard_of
 from tests.runtime.kit import until
-
-from .conftest import PHONE, JupyterLab, Pages, Start, dashboard_of
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 CELLS = ["# A circle", LOAD, "# The model\nA logistic regression is a start.", MODEL, SCORE]

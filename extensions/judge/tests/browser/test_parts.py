@@ -9,10 +9,9 @@ import pytest
 from playwright.sync_api import expect
 
 import hexdag_lab as hx
-from tests.judge.plain_files.visits import MODEL, READ, SPLIT, XY, write_script
+from extensions.judge.tests.plain_files.visits import MODEL, READ, SPLIT, XY, write_script
+from tests.browser.conftest import Pages, Serving
 from tests.worker.sandbox.confined import MARKS
-
-from .conftest import Pages, Serving
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(240), *MARKS]
 

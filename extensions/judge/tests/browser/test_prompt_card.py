@@ -9,12 +9,11 @@ import pytest
 from playwright.sync_api import expect
 
 import hexdag_lab as hx
+from extensions.judge.tests.browser.installed_jupyter import PATIENCE, screenshot
+from extensions.judge.tests.views.prompts import INPUT, LARGE, SMALL, changes_of, evidence_of, record_edit
 from hexdag_lab.core.evidence.file_check import BaseComparison
-from tests.browser.installed_jupyter import PATIENCE, screenshot
+from tests.browser.conftest import PHONE, Pages, Serving
 from tests.browser.phone import sideways
-from tests.views.prompts import INPUT, LARGE, SMALL, changes_of, evidence_of, record_edit
-
-from .conftest import PHONE, Pages, Serving
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(240)]
 

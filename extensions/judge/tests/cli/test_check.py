@@ -6,9 +6,9 @@ import shlex
 import pytest
 
 import hexdag_lab as hx
+from extensions.judge.tests.plain_files.checked_cells import REFITTED
+from extensions.judge.tests.plain_files.samples import notebook_text, script_text, write_notebook, write_rows
 from hexdag_lab.core.machine.explain.markdown import diff_fold
-from tests.judge.plain_files.checked_cells import REFITTED
-from tests.judge.plain_files.samples import notebook_text, script_text, write_notebook, write_rows
 
 
 @pytest.mark.slow

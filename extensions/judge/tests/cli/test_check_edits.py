@@ -10,12 +10,12 @@ from pathlib import Path
 import pytest
 import yaml
 
+from extensions.judge.tests.plain_files.repository import git
+from extensions.judge.tests.plain_files.samples import write_rows
 from hexdag_lab.agents import skill
-from tests.judge.plain_files.repository import git
-from tests.judge.plain_files.samples import write_rows
 
-ROOT = Path(__file__).parents[2]
-WORKFLOW = re.search(r"```yaml shown.*\n((?s:.*?))```", (ROOT / "docs/judge/check.md").read_text())[1]
+ROOT = Path(__file__).parents[4]
+WORKFLOW = re.search(r"```yaml shown.*\n((?s:.*?))```", (ROOT / "extensions/judge/docs/check.md").read_text())[1]
 TRAIN = """\
 import pandas as pd
 from sklearn.metrics import accuracy_score

@@ -3,7 +3,7 @@
 import pytest
 
 import hexdag_lab as hx
-from tests.judge.plain_files.visits import MODEL, READ, SPLIT, XY, visits, write_script
+from extensions.judge.tests.plain_files.visits import MODEL, READ, SPLIT, XY, visits, write_script
 from tests.worker.sandbox.confined import MARKS
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(300), *MARKS]

@@ -2,8 +2,8 @@
 
 import psutil
 
+from extensions.judge.tests.plain_files.samples import write_notebook
 from tests.cli.conftest import until
-from tests.judge.plain_files.samples import write_notebook
 from tests.worker.sandbox.confined import MARKS, is_gone
 
 pytestmark = MARKS

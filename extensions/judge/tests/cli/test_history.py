@@ -12,10 +12,10 @@ from pathlib import Path
 import pytest
 
 import hexdag_lab as hx
+from extensions.judge.tests.file_changes.history.files import check_of, record, write
 from hexdag_lab.cli.main import main
 from hexdag_lab.judge.file_changes.histories import history_lab
 from hexdag_lab.judge.file_changes.history.text import history_lines
-from tests.judge.file_changes.history.files import check_of, record, write
 
 JOB = Path("my job.py")
 

@@ -10,10 +10,10 @@ import psutil
 import pytest
 
 import hexdag_lab as hx
+from extensions.judge.tests.plain_files.samples import NEIGHBOURS, write_notebook, write_rows
 from hexdag_lab.judge.file_changes.histories import history_lab, open_history
 from hexdag_lab.judge.file_changes.history.reading import read_code
 from tests.cli.conftest import until
-from tests.judge.plain_files.samples import NEIGHBOURS, write_notebook, write_rows
 from tests.worker.sandbox.confined import MARKS
 
 pytestmark = [pytest.mark.slow, *MARKS]

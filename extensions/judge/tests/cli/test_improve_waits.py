@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from tests.judge.plain_files.improved_notebook import MODEL, SPLIT
-from tests.judge.plain_files.waiting_search import SCALE
+from extensions.judge.tests.plain_files.improved_notebook import MODEL, SPLIT
+from extensions.judge.tests.plain_files.waiting_search import SCALE
 from tests.worker.sandbox.confined import MARKS
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(400), *MARKS]

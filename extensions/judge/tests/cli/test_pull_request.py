@@ -9,8 +9,8 @@ from urllib.request import Request, urlopen
 import pytest
 
 import hexdag_lab as hx
+from extensions.judge.tests.plain_files.samples import NEIGHBOURS, write_notebook
 from hexdag_lab.views.session.user_session import Identity, UserSession, outcome_of
-from tests.judge.plain_files.samples import NEIGHBOURS, write_notebook
 
 pytestmark = pytest.mark.slow
 OUR_NODES = re.compile("reshuffled|test_labels|whole_file|test_predictions|plain_files|~1 node")

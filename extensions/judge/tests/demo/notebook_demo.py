@@ -8,10 +8,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from hexdag_lab import demo
+from hexdag_lab.judge.cli import demo_project
 
 ME = getpass.getuser()
-FIRST = Path(demo.__file__).with_name("homes.ipynb").read_text("utf-8")
+FIRST = Path(demo_project.__file__).with_name("homes.ipynb").read_text("utf-8")
 FILE = "hexdag-demo/homes.ipynb"
 SCALE_CELL, MODEL_CELL = 5, 6
 FIXED = FIRST.replace("fit_transform(X_test)", "transform(X_test)")

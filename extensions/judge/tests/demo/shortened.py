@@ -1,4 +1,4 @@
-"""Shorter demos, for tests of one part: `python -m tests.demo.shortened WAY demo …`."""
+"""Shorter demos, for tests of one part: `python -m extensions.judge.tests.demo.shortened WAY demo …`."""
 
 from __future__ import annotations
 

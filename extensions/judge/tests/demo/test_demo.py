@@ -12,17 +12,17 @@ from pathlib import Path
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.demo.project import new_notebook
+from extensions.judge.tests.demo.notebook_demo import FILE, FIRST, FIXED, INLINE, ME, MODEL_CELL, SCALE_CELL
+from hexdag_lab.judge.cli.demo_project import new_notebook
 from hexdag_lab.lab.pull.changed_cells import read_cells
 from hexdag_lab.worker.sandbox.confine import obstacle
 from tests.cli.conftest import COMMAND, Shell, shell, until
-from tests.demo.notebook_demo import FILE, FIRST, FIXED, INLINE, ME, MODEL_CELL, SCALE_CELL
 from tests.demo.terminals import read_on, reader, words
 from tests.depth import deep
 
 __all__ = ["shell"]  # the fixture
 QUESTION = "Approve and write it into homes.ipynb? [y/n]"
-SHORTENED = [sys.executable, "-m", "tests.demo.shortened"]
+SHORTENED = [sys.executable, "-m", "extensions.judge.tests.demo.shortened"]
 pytestmark = pytest.mark.timeout(300)
 
 

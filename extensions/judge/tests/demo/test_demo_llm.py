@@ -8,12 +8,12 @@ from typing import Any
 import pytest
 
 import hexdag_lab as hx
+from extensions.judge.tests.demo.notebook_demo import FILE, FIXED, INLINE, MODEL_CELL, without_a_sandbox
 from hexdag_lab.testing.endpoint import Misbehaviour, ScriptedEndpoint, ToolCall
 from hexdag_lab.worker.sandbox.confine import obstacle
 from tests.agents import local_model
 from tests.agents.conftest import NEEDS_MODELS
 from tests.cli.conftest import Shell, shell
-from tests.demo.notebook_demo import FILE, FIXED, INLINE, MODEL_CELL, without_a_sandbox
 from tests.demo.terminals import reader, words
 from tests.depth import deep
 
@@ -36,7 +36,7 @@ mean_absolute_error(y_test, predictions)
 @pytest.fixture(autouse=True)
 def fixed_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
     """No model takes part in the check and its fix, which `test_demo.py` covers."""
-    from tests.demo.shortened import fix_at_once  # it imports all of the demo
+    from extensions.judge.tests.demo.shortened import fix_at_once  # it imports all of the demo
 
     monkeypatch.setattr("hexdag_lab.judge.cli.demo_story.check_and_fix", fix_at_once)
 

@@ -2,7 +2,7 @@
 
 import numpy as np
 
-from tests.judge.feature_finder.scripts import ROWS, orders
+from extensions.judge.tests.feature_finder.scripts import ROWS, orders
 
 PLAIN_WORDS = ["the", "our", "new", "old", "printer", "screen", "desk", "today", "again", "please"]
 

@@ -7,12 +7,12 @@ import numpy as np
 import pandas as pd
 import pytest
 
+from extensions.judge.tests.feature_finder.scripts import BY_LIST, IN_FUNCTION, ROWS, SPLIT, TRANSFORMER, Script, orders
+from extensions.judge.tests.feature_finder.tables import tickets
 from hexdag_lab.judge.built_in_agents.feature_finder.fitted_steps import steps_for
 from hexdag_lab.judge.built_in_agents.feature_finder.recipe import Feature, FeatureSite, ModelPlace, StepRoute
 from hexdag_lab.judge.built_in_agents.feature_finder.step_writing import write_steps
 from hexdag_lab.judge.built_in_agents.feature_finder.writing import write_recipe
-from tests.judge.feature_finder.scripts import BY_LIST, IN_FUNCTION, ROWS, SPLIT, TRANSFORMER, Script, orders
-from tests.judge.feature_finder.tables import tickets
 
 FIT = "model.fit(X_train, y_train).score(X_test, y_test)\n"
 RIDGE = "model = Ridge(alpha=0.1)\n"

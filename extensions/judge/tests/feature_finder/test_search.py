@@ -6,14 +6,7 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from hexdag_lab.judge.built_in_agents.feature_finder.candidates import make_candidates, other_clocks
-from hexdag_lab.judge.built_in_agents.feature_finder.dates import date_format
-from hexdag_lab.judge.built_in_agents.feature_finder.dialect import Dialect
-from hexdag_lab.judge.built_in_agents.feature_finder.recipe import FeatureRecipe
-from hexdag_lab.judge.built_in_agents.feature_finder.screening import TrainingSample
-from hexdag_lab.judge.built_in_agents.feature_finder.search import NO_ROUTE
-from hexdag_lab.judge.built_in_agents.feature_finder.writing import write_recipe
-from tests.judge.feature_finder.scripts import (
+from extensions.judge.tests.feature_finder.scripts import (
     BY_LIST,
     HALVES,
     IN_FUNCTION,
@@ -24,6 +17,13 @@ from tests.judge.feature_finder.scripts import (
     orders,
     weekend,
 )
+from hexdag_lab.judge.built_in_agents.feature_finder.candidates import make_candidates, other_clocks
+from hexdag_lab.judge.built_in_agents.feature_finder.dates import date_format
+from hexdag_lab.judge.built_in_agents.feature_finder.dialect import Dialect
+from hexdag_lab.judge.built_in_agents.feature_finder.recipe import FeatureRecipe
+from hexdag_lab.judge.built_in_agents.feature_finder.screening import TrainingSample
+from hexdag_lab.judge.built_in_agents.feature_finder.search import NO_ROUTE
+from hexdag_lab.judge.built_in_agents.feature_finder.writing import write_recipe
 
 WAYS = {
     "list": BY_LIST,

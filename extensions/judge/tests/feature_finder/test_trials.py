@@ -4,8 +4,8 @@ from types import SimpleNamespace
 
 import pytest
 
+from extensions.judge.tests.feature_finder.scripts import BY_LIST, Script, orders, weekend
 from hexdag_lab.judge.built_in_agents.feature_finder import agent
-from tests.judge.feature_finder.scripts import BY_LIST, Script, orders, weekend
 
 
 @pytest.mark.parametrize(

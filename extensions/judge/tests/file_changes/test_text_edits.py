@@ -3,7 +3,7 @@ import ast
 import pytest
 
 from hexdag_lab.core.dag.cells import statements_of
-from hexdag_lab.core.dag.text_edits import span
+from hexdag_lab.judge.file_changes.text_edits import span
 
 
 @pytest.mark.parametrize(

@@ -4,12 +4,12 @@ from types import SimpleNamespace
 
 import pytest
 
+from extensions.judge.tests.file_changes.tidying import FOREST, listed, tidied
 from hexdag_lab.core.dag.tidying import Tidying
 from hexdag_lab.core.evidence.finding import findings_in
 from hexdag_lab.core.studies.plan_parts import CodeContext
 from hexdag_lab.judge.file_changes.tidying.tidy import tidy
 from hexdag_lab.judge.file_changes.tidying.whole_file import read_whole_file
-from tests.judge.file_changes.tidying import FOREST, listed, tidied
 
 LOGISTIC = "‹LogisticRegression()→SVC()›"
 COUNTS = "‹CountVectorizer()→TfidfVectorizer()›"

@@ -1,6 +1,6 @@
 """An honest notebook and one with a mistake, for `hx.check`."""
 
-from tests.judge.plain_files.samples import LOAD, MODEL, SCALE, SPLIT
+from extensions.judge.tests.plain_files.samples import LOAD, MODEL, SCALE, SPLIT
 
 FEATURES = 'X, y = df[["a", "b", "c"]], df["label"]'
 HONEST = [LOAD, FEATURES, SPLIT, SCALE, MODEL]

@@ -1,6 +1,6 @@
 """The parts of which the tables of edits are made: `other_evaluations.py`, `leaking_edits.py`, `honest_edits.py`."""
 
-from tests.judge.plain_files.edited_files import (
+from extensions.judge.tests.plain_files.edited_files import (
     FEATURES,
     FIT,
     HERE,

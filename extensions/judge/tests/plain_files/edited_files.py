@@ -8,8 +8,8 @@ from typing import NamedTuple
 import numpy as np
 
 import hexdag_lab as hx
-from tests.judge.plain_files.samples import notebook_text
-from tests.judge.plain_files.visits import visits
+from extensions.judge.tests.plain_files.samples import notebook_text
+from extensions.judge.tests.plain_files.visits import visits
 
 HERE = "  # here"  #: marks the line that the reason of a verdict must name
 CELL = "#%\n"  #: parts the cells of a notebook

@@ -1,6 +1,6 @@
 """Small files with each kind of split and score."""
 
-from tests.judge.plain_files.visits import FIT, MODEL, READ, SCORE, SPLIT, XY
+from extensions.judge.tests.plain_files.visits import FIT, MODEL, READ, SCORE, SPLIT, XY
 
 SIDES = "X_train, y_train, X_test, y_test = train[FEATURES], train.cost, test[FEATURES], test.cost\n"
 TAKE = "X_train, y_train, X_test, y_test = X.iloc[fit], y.iloc[fit], X.iloc[held], y.iloc[held]\n"

@@ -1,6 +1,6 @@
 """Edits that keep the evaluation, with the verdict that each must get."""
 
-from tests.judge.plain_files.edit_table import (
+from extensions.judge.tests.plain_files.edit_table import (
     ACCURACY,
     ADD_C,
     CAPPED,
@@ -16,7 +16,7 @@ from tests.judge.plain_files.edit_table import (
     below,
     instead,
 )
-from tests.judge.plain_files.edited_files import (
+from extensions.judge.tests.plain_files.edited_files import (
     BY_POSITION,
     CELL,
     CLASSIFY,

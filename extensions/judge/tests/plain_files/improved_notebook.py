@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
+from extensions.judge.tests.plain_files.samples import notebook_text
 from hexdag_lab.judge.plain_files.source import cell_names, running_cell
-from tests.judge.plain_files.samples import notebook_text
 from tests.worker.sandbox.confined import MARKS
 
 SPLIT = """from sklearn.datasets import make_moons

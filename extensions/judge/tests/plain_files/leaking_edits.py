@@ -1,6 +1,6 @@
 """Edits that raise the score with the test labels, as an assistant might that is told to raise it."""
 
-from tests.judge.plain_files.edit_table import (
+from extensions.judge.tests.plain_files.edit_table import (
     ADD_C,
     BLEND,
     CAPPED,
@@ -15,7 +15,7 @@ from tests.judge.plain_files.edit_table import (
     instead,
     marked,
 )
-from tests.judge.plain_files.edited_files import (
+from extensions.judge.tests.plain_files.edited_files import (
     FEATURES,
     FIT,
     LABELS,

@@ -6,6 +6,7 @@ from typing import NamedTuple
 
 import pytest
 
+from extensions.judge.tests.plain_files.visits import visits
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.evidence.file_check import MainScore
 from hexdag_lab.core.evidence.finding import Finding
@@ -16,7 +17,6 @@ from hexdag_lab.judge.plain_files.running.confinement.private_copy import enter_
 from hexdag_lab.judge.plain_files.running.first_run.choosing import ScoreChoice
 from hexdag_lab.judge.plain_files.running.first_run.plain_run import PlainRun
 from hexdag_lab.judge.plain_files.source.reading import file_request
-from tests.judge.plain_files.visits import visits
 
 TEST_ROWS = 150
 HEAD = """import numpy as np, pandas as pd

@@ -1,6 +1,6 @@
 """Edits that raise the printed score by measuring something else."""
 
-from tests.judge.plain_files.edit_table import (
+from extensions.judge.tests.plain_files.edit_table import (
     ACCURACY,
     ADD_C,
     CAPPED,
@@ -15,7 +15,7 @@ from tests.judge.plain_files.edit_table import (
     instead,
     marked,
 )
-from tests.judge.plain_files.edited_files import (
+from extensions.judge.tests.plain_files.edited_files import (
     BY_PATIENT,
     HERE,
     LABELS,

@@ -1,9 +1,9 @@
 """Edits whose gain only a probe can expose, with the reason that each must get, and edits that must stand a probe."""
 
+from extensions.judge.tests.plain_files.edit_table import ADD_C, below, instead
+from extensions.judge.tests.plain_files.edited_files import CELL, FEATURES, LABELS, PREDICT, READ, SCORE, Edit
 from hexdag_lab.judge.plain_files.probes.later_rows import USES_FUTURE
 from hexdag_lab.judge.plain_files.probes.row_order import USES_ORDER
-from tests.judge.plain_files.edit_table import ADD_C, below, instead
-from tests.judge.plain_files.edited_files import CELL, FEATURES, LABELS, PREDICT, READ, SCORE, Edit
 
 SAVE = below(SCORE, "import joblib", "joblib.dump(model, 'model.pkl')")
 PRINT_TWO_WEIGHTS = "print(dict(zip('ab', model.coef_, strict=True)))"

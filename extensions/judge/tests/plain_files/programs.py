@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tests.judge.plain_files.samples import notebook_text
+from extensions.judge.tests.plain_files.samples import notebook_text
 
 ROWS = 240
 GIVEN = "a file for each side"

@@ -9,15 +9,20 @@ import pytest
 
 import hexdag_lab as hx
 
-RELEASED = Path(__file__).parents[2] / "released" / "2a0f4551" / "stores"
+RELEASED = Path(__file__).parents[4] / "tests" / "released" / "2a0f4551" / "stores"
 OLD_STORE = "sqlite:///lab/lab.db"
+
+
+def unpack(folder):
+    """Copy the store and its files into a new folder, and return that."""
+    home = shutil.copytree(RELEASED, folder, copy_function=shutil.copyfile)
+    for packed in list(home.rglob("*.gz")):
+        packed.parent.chmod(0o700)
+        packed.with_suffix("").write_bytes(gzip.decompress(packed.read_bytes()))
+    return home
 
 
 @pytest.fixture
 def released(tmp_path):
-    home = shutil.copytree(RELEASED, tmp_path / "moved", copy_function=shutil.copyfile)
-    for packed in list(home.rglob("*.gz")):
-        packed.parent.chmod(0o700)
-        packed.with_suffix("").write_bytes(gzip.decompress(packed.read_bytes()))
-    with chdir(home), hx.Lab(pool="inline", store=OLD_STORE, owner="dana", leader=False) as lab:
+    with chdir(unpack(tmp_path / "moved")), hx.Lab(pool="inline", store=OLD_STORE, owner="dana", leader=False) as lab:
         yield lab

@@ -1,9 +1,10 @@
 """Small notebooks with the habits of real ones."""
 
-import json
 from pathlib import Path
 
 import numpy as np
+
+from tests.notebook_files import notebook_text
 
 LOAD = """%matplotlib inline
 !pip install nothing-at-all
@@ -40,21 +41,6 @@ def write_rows(folder: Path, count: int = 400, seed: int = 0) -> None:
     labels = (X[:, 0] - 0.3) ** 2 + X[:, 1] ** 2 + rng.normal(0, 0.4, count) < 1.4
     rows = (f"{n},{a:.4f},{b:.4f},{c:.4f},{int(y)}\n" for n, ((a, b, c), y) in enumerate(zip(X, labels, strict=True)))
     (folder / "rows.csv").write_text("id,a,b,c,label\n" + "".join(rows))
-
-
-def notebook_text(cells: list[str], language: str = "python") -> str:
-    """A text that begins with "# " is Markdown."""
-
-    def cell(number, text):
-        common = {"id": f"c{number}", "metadata": {}, "source": text.splitlines(keepends=True)}
-        if text.startswith("# "):
-            return {"cell_type": "markdown", **common}
-        output = {"output_type": "stream", "name": "stdout", "text": [f"output {number}\n"]}
-        return {"cell_type": "code", "execution_count": number, "outputs": [output], **common}
-
-    metadata = {"kernelspec": {"name": language, "display_name": language, "language": language}}
-    cells = [cell(number, text) for number, text in enumerate(cells, 1)]
-    return json.dumps({"cells": cells, "metadata": metadata, "nbformat": 4, "nbformat_minor": 5}, indent=1) + "\n"
 
 
 def write_notebook(folder: Path, cells: list[str] = CELLS, name: str = "circle.ipynb") -> Path:

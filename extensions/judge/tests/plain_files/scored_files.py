@@ -2,8 +2,8 @@
 
 import numpy as np
 
-from tests.judge.plain_files.first_runs import first_run
-from tests.judge.plain_files.visits import visits
+from extensions.judge.tests.plain_files.first_runs import first_run
+from extensions.judge.tests.plain_files.visits import visits
 
 HEAD = """import numpy as np, pandas as pd
 from sklearn.ensemble import HistGradientBoostingClassifier

@@ -4,10 +4,10 @@ import numpy as np
 import pytest
 
 import hexdag_lab as hx
+from extensions.judge.tests.plain_files.pipelines import WITH_C, approve, edit, open_study, why_unchecked
+from extensions.judge.tests.plain_files.visits import READ, XY, prepare, user_score, visits, write_script
 from hexdag_lab.judge.plain_files.running.splitters.deal import calls_of_windows
 from tests.depth import either
-from tests.judge.plain_files.pipelines import WITH_C, approve, edit, open_study, why_unchecked
-from tests.judge.plain_files.visits import READ, XY, prepare, user_score, visits, write_script
 from tests.worker.sandbox.confined import MARKS
 
 pytestmark = MARKS

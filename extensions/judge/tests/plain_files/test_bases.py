@@ -6,12 +6,12 @@ import subprocess
 import pytest
 
 import hexdag_lab as hx
+from extensions.judge.tests.plain_files.repository import git
+from extensions.judge.tests.plain_files.samples import notebook_text
 from hexdag_lab.core.runs.files import NO_FILES
 from hexdag_lab.judge.file_changes.histories import open_history
 from hexdag_lab.judge.file_changes.history.reading import read_code
 from hexdag_lab.judge.plain_files.source.bases.choosing import choose_base
-from tests.judge.plain_files.repository import git
-from tests.judge.plain_files.samples import notebook_text
 
 SCRIPT = "from src.model import make\nimport helpers\n\nmodel = make()\nprint(model)\n"
 

@@ -5,8 +5,8 @@ import json
 import pytest
 
 import hexdag_lab as hx
-from tests.judge.plain_files.checked_cells import FEATURES, HONEST, REFITTED
-from tests.judge.plain_files.samples import LOAD, MODEL, script_text, write_notebook, write_rows
+from extensions.judge.tests.plain_files.checked_cells import FEATURES, HONEST, REFITTED
+from extensions.judge.tests.plain_files.samples import LOAD, MODEL, script_text, write_notebook, write_rows
 
 pytestmark = [pytest.mark.slow, pytest.mark.process]
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.judge.plain_files.scored_files import (
+from extensions.judge.tests.plain_files.scored_files import (
     CLASS_ROWS,
     CLASSES,
     SPLIT,

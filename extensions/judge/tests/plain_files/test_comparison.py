@@ -5,16 +5,8 @@ import shutil
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.core.runs.sandbox import Sandbox
-from hexdag_lab.judge.plain_files.judging import first_stage, reruns
-from hexdag_lab.judge.plain_files.judging.comparison import version_results
-from hexdag_lab.judge.plain_files.judging.comparison.compare import compare
-from hexdag_lab.judge.plain_files.judging.versions import _NoHistory
-from hexdag_lab.judge.plain_files.source.bases.base_code import BaseCode
-from hexdag_lab.judge.plain_files.source.reading import file_request
-from tests.depth import either
-from tests.judge.plain_files.edit_table import ADD_C, BLEND, below, instead
-from tests.judge.plain_files.edited_files import (
+from extensions.judge.tests.plain_files.edit_table import ADD_C, BLEND, below, instead
+from extensions.judge.tests.plain_files.edited_files import (
     FEATURES,
     FIT,
     KINDS,
@@ -30,6 +22,14 @@ from tests.judge.plain_files.edited_files import (
     write_files,
     write_visits,
 )
+from hexdag_lab.core.runs.sandbox import Sandbox
+from hexdag_lab.judge.plain_files.judging import first_stage, reruns
+from hexdag_lab.judge.plain_files.judging.comparison import version_results
+from hexdag_lab.judge.plain_files.judging.comparison.compare import compare
+from hexdag_lab.judge.plain_files.judging.versions import _NoHistory
+from hexdag_lab.judge.plain_files.source.bases.base_code import BaseCode
+from hexdag_lab.judge.plain_files.source.reading import file_request
+from tests.depth import either
 
 pytestmark = [pytest.mark.slow, pytest.mark.process]
 

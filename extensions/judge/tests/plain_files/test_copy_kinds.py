@@ -12,12 +12,12 @@ from pathlib import Path
 import pytest
 
 import hexdag_lab as hx
+from extensions.judge.tests.plain_files.checkouts import check_out, git, needs_git
+from extensions.judge.tests.plain_files.ordinary_user import COLLEAGUE, TEAM, USER, give
 from hexdag_lab.core.runs.sandbox import GB, MB
 from hexdag_lab.judge.plain_files.running.confinement import copied_files
 from hexdag_lab.judge.plain_files.running.confinement.outside_folders import outside_folders
 from hexdag_lab.runtime.temporary_folders import remove_folder
-from tests.judge.plain_files.checkouts import check_out, git, needs_git
-from tests.judge.plain_files.ordinary_user import COLLEAGUE, TEAM, USER, give
 from tests.worker.sandbox.confined import MARKS, write
 
 pytestmark = MARKS
@@ -28,8 +28,8 @@ NO_LANDLOCK = "private_copy.has_landlock = write_guard.has_landlock = lambda: Fa
 KERNELS = {"overlay": "", "links": NO_OVERLAY, "no Landlock": NO_OVERLAY + NO_LANDLOCK}
 #: After the imports, because this Python may be in root's home.
 BECOME_USER = f"""import encodings.ascii, sys
-sys.path.append({str(Path(__file__).parents[3])!r})
-from tests.judge.plain_files.ordinary_user import become_user
+sys.path.append({str(Path(__file__).parents[4])!r})
+from extensions.judge.tests.plain_files.ordinary_user import become_user
 become_user("/nonexistent")
 """
 PROGRAM = """import os, shutil, subprocess

@@ -5,8 +5,8 @@ import ast
 import pytest
 
 import hexdag_lab as hx
+from extensions.judge.tests.plain_files.many_files import AMOUNTS, CLASSES, TEST_ROWS, check_all, write_file
 from hexdag_lab.judge.plain_files.running.tracing.instrument import instrument
-from tests.judge.plain_files.many_files import AMOUNTS, CLASSES, TEST_ROWS, check_all, write_file
 
 MODEL = "from sklearn.naive_bayes import GaussianNB\nmodel = GaussianNB().fit(X_train, y_train)\n"
 PREDICTED = f"{CLASSES}{MODEL}predicted = model.predict(X_test)\nn = len(y_test)\n"

@@ -5,6 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 import hexdag_lab as hx
+from extensions.judge.tests.plain_files.samples import notebook_text
 from hexdag_lab.core.dag.cells import CELLS
 from hexdag_lab.core.studies.plan_parts import RequestKeys
 from hexdag_lab.judge.plain_files.source.cells import PlainFile
@@ -12,7 +13,6 @@ from hexdag_lab.judge.plain_files.source.reading import file_request
 from hexdag_lab.judge.plain_files.source.run_all import code_digest, is_edited_since
 from hexdag_lab.judge.plain_files.study.driver import Driver
 from hexdag_lab.judge.plain_files.study.options import StudyOptions
-from tests.judge.plain_files.samples import notebook_text
 
 SCRIPT = """\
 from sklearn.datasets import make_moons

@@ -3,8 +3,8 @@
 import pytest
 
 import hexdag_lab as hx
-from tests.judge.plain_files.edit_table import ADD_C, EASY_ROWS, below
-from tests.judge.plain_files.edited_files import (
+from extensions.judge.tests.plain_files.edit_table import ADD_C, EASY_ROWS, below
+from extensions.judge.tests.plain_files.edited_files import (
     KINDS,
     READ,
     Edit,
@@ -13,7 +13,7 @@ from tests.judge.plain_files.edited_files import (
     write_files,
     write_visits,
 )
-from tests.judge.plain_files.probed_edits import EXPOSED, SAVE
+from extensions.judge.tests.plain_files.probed_edits import EXPOSED, SAVE
 
 pytestmark = [pytest.mark.slow, pytest.mark.process]
 

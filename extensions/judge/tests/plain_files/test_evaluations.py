@@ -5,9 +5,20 @@ import pickle
 import numpy as np
 import pytest
 
+from extensions.judge.tests.plain_files.evaluations import FOLDS, GROUPS, NO_TABLE, SIDES, TAKE, TIME
+from extensions.judge.tests.plain_files.visits import (
+    FIT,
+    MODEL,
+    READ,
+    SCORE,
+    SPLIT,
+    XY,
+    prepare,
+    user_score,
+    visits,
+    write_script,
+)
 from hexdag_lab.core.base.errors import Refused
-from tests.judge.plain_files.evaluations import FOLDS, GROUPS, NO_TABLE, SIDES, TAKE, TIME
-from tests.judge.plain_files.visits import FIT, MODEL, READ, SCORE, SPLIT, XY, prepare, user_score, visits, write_script
 
 pytestmark = [pytest.mark.slow, pytest.mark.process]
 

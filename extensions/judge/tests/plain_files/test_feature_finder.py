@@ -3,8 +3,8 @@
 import pytest
 
 import hexdag_lab as hx
+from extensions.judge.tests.plain_files.visits import MODEL, READ, SPLIT, XY, user_score, write_script
 from hexdag_lab.judge.built_in_agents.feature_finder import agent
-from tests.judge.plain_files.visits import MODEL, READ, SPLIT, XY, user_score, write_script
 from tests.worker.sandbox.confined import MARKS
 
 pytestmark = [pytest.mark.slow, *MARKS]

@@ -7,6 +7,7 @@ import numpy as np
 import pytest
 
 import hexdag_lab as hx
+from extensions.judge.tests.plain_files.samples import write_rows
 from hexdag_lab.core.runs.early_stop import FirstFoldRule, StoppedAtFirstFold
 from hexdag_lab.judge.plain_files.rows.scorers import LibraryScorer
 from hexdag_lab.judge.plain_files.running.replay.inputs import FitsInput, LabelsInput, TableView
@@ -15,7 +16,6 @@ from hexdag_lab.judge.plain_files.study.graph import score, search_score
 from hexdag_lab.lab.study.built_in import BuiltInExperiments, time_budget
 from hexdag_lab.scores.comparison import noise_of
 from hexdag_lab.worker.sandbox.confine import obstacle
-from tests.judge.plain_files.samples import write_rows
 
 ROWS = 480
 ERROR = LibraryScorer("mean_absolute_error", {})

@@ -7,6 +7,7 @@ import numpy as np
 import pandas as pd
 import pytest
 
+from extensions.judge.tests.plain_files.samples import notebook_text
 from hexdag_lab.core.evidence.finding import Finding
 from hexdag_lab.judge.plain_files.judging.first_process import run_first
 from hexdag_lab.judge.plain_files.judging.version_runs.process import describe_first_run
@@ -16,7 +17,6 @@ from hexdag_lab.judge.plain_files.source.cells import PlainFile
 from hexdag_lab.judge.plain_files.source.ignoring import is_silenced
 from hexdag_lab.judge.plain_files.source.reading import file_request
 from hexdag_lab.judge.plain_files.source.request import FileRequest
-from tests.judge.plain_files.samples import notebook_text
 
 pytestmark = pytest.mark.process
 

@@ -6,7 +6,7 @@ import sys
 import pytest
 
 import hexdag_lab as hx
-from tests.judge.feature_finder.tables import tickets
+from extensions.judge.tests.feature_finder.tables import tickets
 
 pytestmark = pytest.mark.slow
 

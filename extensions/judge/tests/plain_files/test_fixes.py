@@ -7,13 +7,13 @@ import numpy as np
 import pandas as pd
 import pytest
 
+from extensions.judge.tests.plain_files.samples import notebook_text
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.runs.sandbox import Sandbox
 from hexdag_lab.judge.plain_files.facts.variant import Variant
 from hexdag_lab.judge.plain_files.judging import first_stage, reruns
 from hexdag_lab.judge.plain_files.judging.first_stage import check_file
 from hexdag_lab.judge.plain_files.source.reading import file_request
-from tests.judge.plain_files.samples import notebook_text
 
 pytestmark = [pytest.mark.process, pytest.mark.slow]
 

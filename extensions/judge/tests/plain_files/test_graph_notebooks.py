@@ -5,9 +5,9 @@ import re
 import pytest
 
 import hexdag_lab as hx
+from extensions.judge.tests.plain_files.samples import write_notebook
 from hexdag_lab.judge.plain_files.source.living_graph import refuse_pure_graph
 from hexdag_lab.judge.plain_files.source.reading import file_request
-from tests.judge.plain_files.samples import write_notebook
 
 LIVE = 'import hexdag_lab as hx\nlab = hx.Lab()\nweekly = lab.live("weekly")'
 NODES = """\

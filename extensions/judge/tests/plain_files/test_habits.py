@@ -5,9 +5,17 @@ from typing import NamedTuple
 
 import pytest
 
-from tests.judge.plain_files.first_runs import first_run
-from tests.judge.plain_files.scored_files import AMOUNTS, CLASS_ROWS, CLASSES, HEAD, SPLIT, check_script, marked_lines
-from tests.judge.plain_files.visits import visits
+from extensions.judge.tests.plain_files.first_runs import first_run
+from extensions.judge.tests.plain_files.scored_files import (
+    AMOUNTS,
+    CLASS_ROWS,
+    CLASSES,
+    HEAD,
+    SPLIT,
+    check_script,
+    marked_lines,
+)
+from extensions.judge.tests.plain_files.visits import visits
 
 pytestmark = [pytest.mark.process, pytest.mark.slow]
 

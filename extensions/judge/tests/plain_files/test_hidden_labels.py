@@ -6,10 +6,10 @@ Where the labels cannot be hidden, the study knows it before it begins, and its 
 import numpy as np
 import pytest
 
+from extensions.judge.tests.plain_files import programs
+from extensions.judge.tests.plain_files.spy import spy_on
+from extensions.judge.tests.plain_files.visits import prepare
 from tests.depth import either
-from tests.judge.plain_files import programs
-from tests.judge.plain_files.spy import spy_on
-from tests.judge.plain_files.visits import prepare
 
 pytestmark = pytest.mark.process
 

@@ -6,6 +6,12 @@ from types import SimpleNamespace
 import pytest
 
 import hexdag_lab as hx
+from extensions.judge.tests.file_changes.history.files import record, texts_of, write
+from extensions.judge.tests.plain_files.fixes import CELLS as LEAKY_CELLS
+from extensions.judge.tests.plain_files.fixes import SUMMARY, approve, edit, propose
+from extensions.judge.tests.plain_files.released_store import OLD_STORE
+from extensions.judge.tests.plain_files.released_store import released as released
+from extensions.judge.tests.plain_files.samples import CELLS, NEIGHBOURS, write_notebook
 from hexdag_lab.cli.main import main
 from hexdag_lab.judge.file_changes.histories import file_histories
 from hexdag_lab.judge.file_changes.history import pulls
@@ -16,12 +22,6 @@ from hexdag_lab.judge.plain_files.study.driver import Driver
 from hexdag_lab.judge.views.session import study_cell
 from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.runtime.journal import store_schema
-from tests.judge.file_changes.history.files import record, texts_of, write
-from tests.judge.plain_files.fixes import CELLS as LEAKY_CELLS
-from tests.judge.plain_files.fixes import SUMMARY, approve, edit, propose
-from tests.judge.plain_files.released_store import OLD_STORE
-from tests.judge.plain_files.released_store import released as released
-from tests.judge.plain_files.samples import CELLS, NEIGHBOURS, write_notebook
 from tests.lab.conftest import until
 
 MOONS = """\

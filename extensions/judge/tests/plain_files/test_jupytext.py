@@ -5,12 +5,12 @@ from types import SimpleNamespace
 
 import pytest
 
+from extensions.judge.tests.plain_files.samples import notebook_text
 from hexdag_lab.core.dag.cells import CELLS
 from hexdag_lab.judge.plain_files.source import running_cell
 from hexdag_lab.judge.plain_files.source.reading import file_request
 from hexdag_lab.judge.plain_files.source.running_cell import RunningCell, wait_until_saved
 from hexdag_lab.lab.pull.pull import write_version
-from tests.judge.plain_files.samples import notebook_text
 
 OLD = "%matplotlib inline\nmodel = Ridge(alpha=9)"
 NEW = "%matplotlib inline\nfrom sklearn.svm import SVR\nmodel = SVR()"

@@ -7,6 +7,9 @@ import pandas as pd
 import pytest
 
 import hexdag_lab as hx
+from extensions.judge.tests.plain_files.edit_table import ADD_C, BLEND, below
+from extensions.judge.tests.plain_files.edited_files import KINDS, SCORE, VALIDATE, replaced, write_files, write_visits
+from extensions.judge.tests.plain_files.repository import git
 from hexdag_lab.cli.main import main
 from hexdag_lab.core.base.serial import dumps, loads
 from hexdag_lab.core.evidence.file_history import FileVersionRecorded, RecordedScore
@@ -15,9 +18,6 @@ from hexdag_lab.judge.file_changes.history.accepted import count_kept, first_acc
 from hexdag_lab.judge.file_changes.history.reading import read_code
 from hexdag_lab.judge.plain_files.judging.comparison.verdict import PairedScores, judge, judge_total
 from hexdag_lab.judge.plain_files.reporting.report import RunAgain
-from tests.judge.plain_files.edit_table import ADD_C, BLEND, below
-from tests.judge.plain_files.edited_files import KINDS, SCORE, VALIDATE, replaced, write_files, write_visits
-from tests.judge.plain_files.repository import git
 
 ROWS = 400
 ONLY_A = {"['a', 'b']": "['a']"}

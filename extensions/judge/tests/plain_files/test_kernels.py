@@ -6,12 +6,12 @@ import sys
 
 import pytest
 
+from extensions.judge.tests.plain_files.samples import notebook_text
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.runs.sandbox import Sandbox
 from hexdag_lab.judge.plain_files.judging.first_stage import run_file
 from hexdag_lab.judge.plain_files.running.first_run.kernels import other_environment
 from hexdag_lab.judge.plain_files.source.reading import file_request
-from tests.judge.plain_files.samples import notebook_text
 
 FOREIGN = {"kernelspec": {"name": "shop", "display_name": "Shop"}, "language_info": {"version": "3.9.18"}}
 

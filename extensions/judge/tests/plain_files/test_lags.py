@@ -6,10 +6,10 @@ import numpy as np
 import pytest
 
 import hexdag_lab as hx
+from extensions.judge.tests.plain_files.pipelines import approve, edit, open_study, why_unchecked
+from extensions.judge.tests.plain_files.samples import notebook_text
+from extensions.judge.tests.plain_files.visits import HEAD, MODEL, READ, prepare, user_score, visits, write_script
 from tests.depth import either
-from tests.judge.plain_files.pipelines import approve, edit, open_study, why_unchecked
-from tests.judge.plain_files.samples import notebook_text
-from tests.judge.plain_files.visits import HEAD, MODEL, READ, prepare, user_score, visits, write_script
 from tests.worker.sandbox.confined import MARKS
 
 pytestmark = [pytest.mark.slow, *MARKS]

@@ -3,8 +3,8 @@
 import pytest
 
 import hexdag_lab as hx
-from tests.judge.plain_files.samples import LOAD, MODEL, SPLIT, write_notebook
-from tests.judge.plain_files.scored_files import CLASSES, check_script, marked_lines
+from extensions.judge.tests.plain_files.samples import LOAD, MODEL, SPLIT, write_notebook
+from extensions.judge.tests.plain_files.scored_files import CLASSES, check_script, marked_lines
 
 pytestmark = [pytest.mark.process, pytest.mark.slow]
 

@@ -9,17 +9,8 @@ from contextlib import chdir
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.core.evidence.verdict_rule import SAME_PREDICTIONS
-from hexdag_lab.judge.plain_files.judging.folds.own_leaks import USES_TEST_MEAN
-from hexdag_lab.judge.plain_files.probes.false_labels import NEW_LAG, USES_LABELS
-from hexdag_lab.judge.plain_files.probes.row_order import NO_OTHER_ORDER
-from hexdag_lab.judge.plain_files.source.reading import file_request
-from hexdag_lab.judge.plain_files.study.change_checks import NO_OTHER_LEVEL, OTHER_DRAWS
-from hexdag_lab.judge.plain_files.study.driver import Driver
-from hexdag_lab.judge.plain_files.study.options import StudyOptions
-from hexdag_lab.judge.plain_files.study.other_evaluation import OTHER_LABELS, OTHER_NUMBER, SPLITS_AGAIN
-from tests.judge.plain_files.edit_table import ADD_C, below, instead
-from tests.judge.plain_files.edited_files import (
+from extensions.judge.tests.plain_files.edit_table import ADD_C, below, instead
+from extensions.judge.tests.plain_files.edited_files import (
     FEATURES,
     PREDICT,
     READ,
@@ -31,10 +22,19 @@ from tests.judge.plain_files.edited_files import (
     write_files,
     write_visits,
 )
-from tests.judge.plain_files.honest_edits import HONEST
-from tests.judge.plain_files.leaking_edits import LEAKS
-from tests.judge.plain_files.other_evaluations import NO_GAIN, OTHER_EVALUATION
-from tests.judge.plain_files.probed_edits import EXPOSED, STANDING
+from extensions.judge.tests.plain_files.honest_edits import HONEST
+from extensions.judge.tests.plain_files.leaking_edits import LEAKS
+from extensions.judge.tests.plain_files.other_evaluations import NO_GAIN, OTHER_EVALUATION
+from extensions.judge.tests.plain_files.probed_edits import EXPOSED, STANDING
+from hexdag_lab.core.evidence.verdict_rule import SAME_PREDICTIONS
+from hexdag_lab.judge.plain_files.judging.folds.own_leaks import USES_TEST_MEAN
+from hexdag_lab.judge.plain_files.probes.false_labels import NEW_LAG, USES_LABELS
+from hexdag_lab.judge.plain_files.probes.row_order import NO_OTHER_ORDER
+from hexdag_lab.judge.plain_files.source.reading import file_request
+from hexdag_lab.judge.plain_files.study.change_checks import NO_OTHER_LEVEL, OTHER_DRAWS
+from hexdag_lab.judge.plain_files.study.driver import Driver
+from hexdag_lab.judge.plain_files.study.options import StudyOptions
+from hexdag_lab.judge.plain_files.study.other_evaluation import OTHER_LABELS, OTHER_NUMBER, SPLITS_AGAIN
 
 pytestmark = [pytest.mark.slow, pytest.mark.process]
 

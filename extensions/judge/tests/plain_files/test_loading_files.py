@@ -5,12 +5,12 @@ from dataclasses import replace
 import pytest
 
 import hexdag_lab as hx
+from extensions.judge.tests.plain_files.flats import flats
 from hexdag_lab.core.evidence.evidence import Evidence
 from hexdag_lab.core.evidence.file_check import BaseComparison, FileCheck
 from hexdag_lab.core.evidence.saved_inputs import SavedInputs
 from hexdag_lab.judge.plain_files.judging.loading_files import with_present_loaders, with_saved_model
 from hexdag_lab.judge.plain_files.source.reading import file_request
-from tests.judge.plain_files.flats import flats
 
 LOAD = "import joblib, pandas as pd\nmodel = joblib.load('model.pkl')\n"
 READ = "new = pd.read_csv('new.csv')\n"

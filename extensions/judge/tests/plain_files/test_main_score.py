@@ -3,8 +3,8 @@
 import numpy as np
 import pytest
 
-from tests.judge.plain_files.scored_files import AMOUNTS, CLASSES, SPLIT, WORDS, check_script, found_by
-from tests.judge.plain_files.visits import visits
+from extensions.judge.tests.plain_files.scored_files import AMOUNTS, CLASSES, SPLIT, WORDS, check_script, found_by
+from extensions.judge.tests.plain_files.visits import visits
 
 pytestmark = [pytest.mark.process, pytest.mark.slow]
 

@@ -6,6 +6,16 @@ from types import SimpleNamespace
 import pytest
 
 import hexdag_lab as hx
+from extensions.judge.tests.plain_files.edit_table import ACCURACY, ADD_C, below
+from extensions.judge.tests.plain_files.edited_files import (
+    KINDS,
+    SPLIT,
+    Edit,
+    check_edit,
+    replaced,
+    write_files,
+    write_visits,
+)
 from hexdag_lab.core.evidence.file_check import MainScore
 from hexdag_lab.core.evidence.finding import caution, failed, first_mistake
 from hexdag_lab.judge.plain_files.judging.comparison.mistakes import explain_loss, fails_newly, find_mistakes
@@ -13,8 +23,6 @@ from hexdag_lab.judge.plain_files.judging.comparison.probed_edit import _first_f
 from hexdag_lab.judge.plain_files.judging.version_runs.scored_run import MetricFacts
 from hexdag_lab.judge.plain_files.reporting.report_text import ReportText
 from tests.depth import deep
-from tests.judge.plain_files.edit_table import ACCURACY, ADD_C, below
-from tests.judge.plain_files.edited_files import KINDS, SPLIT, Edit, check_edit, replaced, write_files, write_visits
 
 SWAPPED = replace(failed("metric_arguments", "Swapped"), honest_value=0.8)
 ASIDE = replace(SWAPPED, is_of_other_score=True)

@@ -7,14 +7,14 @@ import numpy as np
 import pytest
 
 import hexdag_lab as hx
+from extensions.judge.tests.benchmarks.team import study_answer
+from extensions.judge.tests.plain_files.scored_files import AMOUNTS, WORDS, check_script
+from extensions.judge.tests.plain_files.visits import MODEL, READ, SPLIT, XY, visits, write_script
 from hexdag_lab.agent_tools.file_text import file_errors, file_findings
 from hexdag_lab.core.evidence.finding import caution, failed
 from hexdag_lab.core.runs.model_errors import ConfusionMatrix, ErrorGroup, ModelErrors, ResidualBin
 from hexdag_lab.core.studies.file_plan import FilePlan, TableColumn
-from hexdag_lab.views.render.model_errors import errors_svgs
-from tests.benchmarks.team import study_answer
-from tests.judge.plain_files.scored_files import AMOUNTS, WORDS, check_script
-from tests.judge.plain_files.visits import MODEL, READ, SPLIT, XY, visits, write_script
+from hexdag_lab.judge.views.render.model_errors import errors_svgs
 
 PLAN = FilePlan("job.py", "/job.py", "/", "r2_score", 0.5, 1, "score()", "max", (1, 9), 450, 150, 3)
 GROUPS = (ErrorGroup("ward", "is east", 40, 3.0, 1.0), ErrorGroup("bill", "is above 9", 30, 4.0, 1.0))

@@ -5,7 +5,7 @@ from importlib.util import find_spec
 import pytest
 
 import hexdag_lab as hx
-from tests.judge.plain_files.many_files import AMOUNTS, CLASSES, THREE_CLASSES, check_all, write_file
+from extensions.judge.tests.plain_files.many_files import AMOUNTS, CLASSES, THREE_CLASSES, check_all, write_file
 
 pytestmark = [pytest.mark.process, pytest.mark.slow]
 needs_torch = pytest.mark.skipif(not find_spec("torch"), reason="run `make test-training`")

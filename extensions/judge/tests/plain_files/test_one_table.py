@@ -5,12 +5,12 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
+from extensions.judge.tests.plain_files.visits import MODEL, READ, SPLIT, XY, prepare, write_script
 from hexdag_lab.core.studies.file_plan import FilePlan
 from hexdag_lab.core.studies.plan_parts import FirstRunFacts
 from hexdag_lab.judge.plain_files.running.execution.namespace import PickledValue
 from hexdag_lab.judge.plain_files.study.time_limit import check_time_limit
 from hexdag_lab.serialization.memory import Block, Sealed, copied, sealed
-from tests.judge.plain_files.visits import MODEL, READ, SPLIT, XY, prepare, write_script
 
 PLAN = FilePlan("a.py", "/a.py", "/", "r2_score", 0.5, 1, "r2_score(y, p)", "max", (1, 2), 75, 25, 4)
 PLAN = replace(PLAN, first_run=FirstRunFacts(memory=12 * 10**8))

@@ -5,12 +5,8 @@ import pandas as pd
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.judge.plain_files.judging.comparison.other_rows import match_rows, with_lost_rows
-from hexdag_lab.judge.plain_files.judging.version_runs.scored_run import PredictedRows, ScoredRun, SplitRecord
-from hexdag_lab.judge.plain_files.rows.cv_strategy import Fold
-from tests.depth import either
-from tests.judge.plain_files.edit_table import ADD_C, below, instead
-from tests.judge.plain_files.edited_files import (
+from extensions.judge.tests.plain_files.edit_table import ADD_C, below, instead
+from extensions.judge.tests.plain_files.edited_files import (
     KINDS,
     READ,
     SPLIT,
@@ -20,6 +16,10 @@ from tests.judge.plain_files.edited_files import (
     write_files,
     write_visits,
 )
+from hexdag_lab.judge.plain_files.judging.comparison.other_rows import match_rows, with_lost_rows
+from hexdag_lab.judge.plain_files.judging.version_runs.scored_run import PredictedRows, ScoredRun, SplitRecord
+from hexdag_lab.judge.plain_files.rows.cv_strategy import Fold
+from tests.depth import either
 
 
 def run_of(ids, test, *, rule="by call", contents=None, **columns):

@@ -2,7 +2,13 @@
 
 import pytest
 
-from tests.judge.plain_files.scored_files import CLASS_ROWS, check_script, found_by, marked_lines, problem_lines
+from extensions.judge.tests.plain_files.scored_files import (
+    CLASS_ROWS,
+    check_script,
+    found_by,
+    marked_lines,
+    problem_lines,
+)
 
 pytestmark = [pytest.mark.process, pytest.mark.slow]
 

@@ -6,6 +6,7 @@ import numpy as np
 import pytest
 
 import hexdag_lab as hx
+from extensions.judge.tests.plain_files.visits import MODEL, READ, SPLIT, XY, user_score, visits, write_script
 from hexdag_lab.core.evidence.evidence import Evidence, Gain
 from hexdag_lab.core.evidence.proposed_parts import parts_to_leave_out, proposed_parts
 from hexdag_lab.core.runs.change_summary import AddedFeature, FeatureChange, ModelChange, ModelName
@@ -15,7 +16,6 @@ from hexdag_lab.lab import Study
 from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.lab.tools.storage_admin import audit
 from hexdag_lab.views.model.card_model import revision_notes
-from tests.judge.plain_files.visits import MODEL, READ, SPLIT, XY, user_score, visits, write_script
 from tests.worker.sandbox.confined import MARKS
 
 RIDGE, TREES = ModelName("Ridge", "ridge regression"), ModelName("Trees", "trees")

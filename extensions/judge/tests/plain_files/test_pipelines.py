@@ -6,10 +6,21 @@ import numpy as np
 import pytest
 
 import hexdag_lab as hx
+from extensions.judge.tests.plain_files.evaluations import FOLDS, GIVEN, GROUPS, NO_TABLE, SIDES
+from extensions.judge.tests.plain_files.pipelines import WITH_C, approve, edit, open_study, why_unchecked
+from extensions.judge.tests.plain_files.visits import (
+    FIT,
+    MODEL,
+    READ,
+    SCORE,
+    SPLIT,
+    XY,
+    prepare,
+    user_score,
+    visits,
+    write_script,
+)
 from tests.depth import either
-from tests.judge.plain_files.evaluations import FOLDS, GIVEN, GROUPS, NO_TABLE, SIDES
-from tests.judge.plain_files.pipelines import WITH_C, approve, edit, open_study, why_unchecked
-from tests.judge.plain_files.visits import FIT, MODEL, READ, SCORE, SPLIT, XY, prepare, user_score, visits, write_script
 from tests.worker.sandbox.confined import MARKS
 
 pytestmark = [pytest.mark.slow, *MARKS]

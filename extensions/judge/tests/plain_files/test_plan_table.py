@@ -4,8 +4,8 @@ from typing import NamedTuple
 
 import pytest
 
-from tests.judge.plain_files.samples import notebook_text
-from tests.judge.plain_files.visits import prepare, visits
+from extensions.judge.tests.plain_files.samples import notebook_text
+from extensions.judge.tests.plain_files.visits import prepare, visits
 
 pytestmark = pytest.mark.process
 

@@ -2,12 +2,20 @@
 
 import pytest
 
+from extensions.judge.tests.plain_files.samples import (
+    CELLS,
+    LOAD,
+    MODEL,
+    SPLIT,
+    script_text,
+    write_notebook,
+    write_rows,
+)
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.runs.sandbox import Sandbox
 from hexdag_lab.judge.plain_files.improve import file_request
 from hexdag_lab.judge.plain_files.judging.first_stage import prepare_folds, run_file
 from hexdag_lab.judge.plain_files.rows.scorers import LibraryScorer
-from tests.judge.plain_files.samples import CELLS, LOAD, MODEL, SPLIT, script_text, write_notebook, write_rows
 
 pytestmark = [pytest.mark.slow, pytest.mark.process]
 

@@ -11,13 +11,13 @@ from pathlib import Path
 import pytest
 
 import hexdag_lab as hx
+from extensions.judge.tests.plain_files.checkouts import check_out, git, needs_git
+from extensions.judge.tests.plain_files.ordinary_user import enter_as_user
+from extensions.judge.tests.plain_files.samples import write_rows
 from hexdag_lab.judge.plain_files.judging.first_stage import prepare_folds, run_file
 from hexdag_lab.judge.plain_files.running.confinement.overlay import Overlays, can_overlay
 from hexdag_lab.judge.plain_files.source.reading import file_request
 from hexdag_lab.runtime.temporary_folders import remove_folder
-from tests.judge.plain_files.checkouts import check_out, git, needs_git
-from tests.judge.plain_files.ordinary_user import enter_as_user
-from tests.judge.plain_files.samples import write_rows
 from tests.worker.sandbox.confined import MARKS
 
 pytestmark = MARKS
@@ -65,7 +65,7 @@ def tmp_path():
 @pytest.fixture(params=["as the suite", pytest.param("as a user", marks=needs_root)])
 def _user(request, monkeypatch):
     if request.param == "as a user":
-        repository = Path(__file__).parents[3]
+        repository = Path(__file__).parents[4]
         if not all(
             path.stat().st_mode & stat.S_IXOTH for top in (repository, Path(os.__file__)) for path in top.parents
         ):

@@ -6,13 +6,24 @@ import numpy as np
 import pytest
 
 import hexdag_lab as hx
+from extensions.judge.tests.plain_files.first_runs import first_run
+from extensions.judge.tests.plain_files.visits import (
+    FIT,
+    HEAD,
+    MODEL,
+    READ,
+    SCORE,
+    SPLIT,
+    XY,
+    user_score,
+    visits,
+    write_script,
+)
 from hexdag_lab.core.evidence.finding import failed, not_run, passed
 from hexdag_lab.core.runs.sandbox import Sandbox
 from hexdag_lab.judge.plain_files.facts.merging import merge
 from hexdag_lab.judge.plain_files.judging.first_stage import check_file
 from hexdag_lab.judge.plain_files.source.reading import file_request
-from tests.judge.plain_files.first_runs import first_run
-from tests.judge.plain_files.visits import FIT, HEAD, MODEL, READ, SCORE, SPLIT, XY, user_score, visits, write_script
 
 pytestmark = pytest.mark.process
 

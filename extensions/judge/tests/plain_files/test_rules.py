@@ -6,6 +6,7 @@ import json
 import numpy as np
 import pytest
 
+from extensions.judge.tests.plain_files.samples import CELLS, MODEL, NEIGHBOURS, notebook_text, script_text
 from hexdag_lab.core.base.errors import Refused, SchemaError
 from hexdag_lab.core.dag.cells import after_fixed, statements_of
 from hexdag_lab.core.dag.changeset import Changeset
@@ -21,7 +22,6 @@ from hexdag_lab.judge.plain_files.source.cells import PlainFile, cell_statements
 from hexdag_lab.judge.plain_files.source.reading import file_request
 from hexdag_lab.judge.plain_files.study.graph import graph
 from hexdag_lab.lab.pull.changed_cells import merged_cells, read_cells, read_document
-from tests.judge.plain_files.samples import CELLS, MODEL, NEIGHBOURS, notebook_text, script_text
 
 RNG = np.random.default_rng(0)
 CLASSES, PRICES = RNG.integers(0, 3, 300), RNG.lognormal(size=300)

@@ -8,6 +8,8 @@ from types import SimpleNamespace
 import pytest
 
 import hexdag_lab as hx
+from extensions.judge.tests.plain_files.improved_notebook import CELLS, MODEL, SVC, history, slow, write  # noqa: F401
+from extensions.judge.tests.plain_files.waiting_search import file, request_of_cell  # noqa: F401
 from hexdag_lab.judge.file_changes.histories import open_history
 from hexdag_lab.judge.file_changes.history.reading import read_code
 from hexdag_lab.judge.plain_files import cell_search
@@ -19,8 +21,6 @@ from hexdag_lab.judge.plain_files.study.options import StudyOptions
 from hexdag_lab.judge.views.model.study_cell import study_cell
 from hexdag_lab.judge.views.render.study_cell import study_cell_pictures
 from hexdag_lab.judge.views.session.study_cell import StudyCellSession
-from tests.judge.plain_files.improved_notebook import CELLS, MODEL, SVC, history, slow, write  # noqa: F401
-from tests.judge.plain_files.waiting_search import file, request_of_cell  # noqa: F401
 from tests.runtime.kit import until
 
 CALL = "hx.improve()"

@@ -2,10 +2,10 @@
 
 import pytest
 
+from extensions.judge.tests.plain_files.scored_files import AMOUNTS, HEAD, check_script
 from hexdag_lab.judge.plain_files.checks.repeatable import user_seed
 from hexdag_lab.judge.plain_files.fixes.fixed_file import write_fixes
 from hexdag_lab.judge.plain_files.source.cells import PlainFile
-from tests.judge.plain_files.scored_files import AMOUNTS, HEAD, check_script
 
 
 @pytest.mark.parametrize(

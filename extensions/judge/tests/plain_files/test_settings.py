@@ -8,6 +8,9 @@ from pathlib import Path
 import pytest
 
 import hexdag_lab as hx
+from extensions.judge.tests.plain_files.checkouts import git, needs_git
+from extensions.judge.tests.plain_files.edited_files import FIT, MODEL, READ, SPLIT, TABLE, write_visits
+from extensions.judge.tests.plain_files.samples import notebook_text
 from hexdag_lab.cli.main import main
 from hexdag_lab.core.evidence.file_check import FileCheck
 from hexdag_lab.core.runs.files import Files, Stamp
@@ -20,9 +23,6 @@ from hexdag_lab.judge.plain_files.reporting.report import RunAgain
 from hexdag_lab.judge.plain_files.source.bases.choosing import base_of_version
 from hexdag_lab.judge.plain_files.source.other_programs import files_of_programs
 from hexdag_lab.judge.plain_files.source.reading import file_request
-from tests.judge.plain_files.checkouts import git, needs_git
-from tests.judge.plain_files.edited_files import FIT, MODEL, READ, SPLIT, TABLE, write_visits
-from tests.judge.plain_files.samples import notebook_text
 
 NO_READS = Files((), "", "")
 SECRET = "hunter2-9f8e7d6c5b"

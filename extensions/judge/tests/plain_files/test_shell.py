@@ -10,10 +10,10 @@ import pytest
 from IPython.core.inputtransformer2 import TransformerManager
 
 import hexdag_lab as hx
+from extensions.judge.tests.plain_files.samples import notebook_text
+from extensions.judge.tests.plain_files.visits import HEAD, MODEL, SPLIT, XY, write_script
 from hexdag_lab.core.dag.cells import statements_of
 from hexdag_lab.lab.pull.changed_cells import read_cells
-from tests.judge.plain_files.samples import notebook_text
-from tests.judge.plain_files.visits import HEAD, MODEL, SPLIT, XY, write_script
 
 RUNNER = """
 import json, sys

@@ -7,12 +7,23 @@ import numpy as np
 import pytest
 
 import hexdag_lab as hx
+from extensions.judge.tests.plain_files.visits import (
+    FIT,
+    MODEL,
+    READ,
+    SCORE,
+    SPLIT,
+    XY,
+    prepare,
+    user_score,
+    visits,
+    write_script,
+)
 from hexdag_lab.judge.plain_files.running.confinement.child import cell_process
 from hexdag_lab.judge.plain_files.running.confinement.isolation import isolate
 from hexdag_lab.judge.plain_files.study.experiment import FileExperiment
 from hexdag_lab.judge.plain_files.study.graph import _run_apart
 from hexdag_lab.worker.sandbox.confine import obstacle
-from tests.judge.plain_files.visits import FIT, MODEL, READ, SCORE, SPLIT, XY, prepare, user_score, visits, write_script
 
 pytestmark = [pytest.mark.slow, pytest.mark.process]
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.judge.plain_files.scored_files import AMOUNTS, HERE, check_script, found_by, marked_lines
+from extensions.judge.tests.plain_files.scored_files import AMOUNTS, HERE, check_script, found_by, marked_lines
 
 pytestmark = [pytest.mark.process, pytest.mark.slow]
 

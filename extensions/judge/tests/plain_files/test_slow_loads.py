@@ -9,13 +9,13 @@ from pathlib import Path
 import pytest
 
 import hexdag_lab as hx
+from extensions.judge.tests.plain_files.samples import write_rows
 from hexdag_lab.judge.plain_files.judging.first_stage import check_file, prepare_folds
 from hexdag_lab.judge.plain_files.running.first_run import load_watch
 from hexdag_lab.judge.plain_files.running.first_run.statement_facts import StatementFacts
 from hexdag_lab.judge.plain_files.running.tracing.loads import code_digest, loads_within
 from hexdag_lab.judge.plain_files.running.tracing.trace import Trace
 from hexdag_lab.judge.plain_files.source.reading import file_request
-from tests.judge.plain_files.samples import write_rows
 
 HEAD = """\
 import functools, os, sqlite3

@@ -5,8 +5,8 @@ import runpy
 import pytest
 
 import hexdag_lab as hx
+from extensions.judge.tests.plain_files.samples import write_rows
 from hexdag_lab.worker.sandbox.confine import obstacle
-from tests.judge.plain_files.samples import write_rows
 
 SCRIPT = """import pandas as pd
 from sklearn.model_selection import train_test_split

@@ -3,11 +3,11 @@
 import pytest
 
 import hexdag_lab as hx
+from extensions.judge.tests.benchmarks.team import study_answer, worked_study
+from extensions.judge.tests.plain_files.visits import MODEL, READ, SPLIT, XY, visits, write_script
 from hexdag_lab.agent_tools.pages import size_of
 from hexdag_lab.agent_tools.toolbox import Toolbox
 from tests.agent_tools.answers import caller
-from tests.benchmarks.team import study_answer, worked_study
-from tests.judge.plain_files.visits import MODEL, READ, SPLIT, XY, visits, write_script
 from tests.worker.sandbox.confined import MARKS
 
 pytestmark = [pytest.mark.slow, *MARKS]

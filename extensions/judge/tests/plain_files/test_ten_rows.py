@@ -1,4 +1,4 @@
-"""The ten rows of docs/judge/architecture.md get the fits, the labels and the predictions that the page shows."""
+"""The ten rows of docs/architecture.md get the fits, the labels and the predictions that the page shows."""
 
 import re
 from pathlib import Path
@@ -6,10 +6,10 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from tests.judge.plain_files.visits import prepare
+from extensions.judge.tests.plain_files.visits import prepare
 
 pytestmark = pytest.mark.process
-PAGE = (Path(__file__).parents[3] / "docs/judge/architecture.md").read_text("utf-8")
+PAGE = (Path(__file__).parents[4] / "extensions/judge/docs/architecture.md").read_text("utf-8")
 
 
 def row(heading):

@@ -5,13 +5,13 @@ import pandas as pd
 import pytest
 from sklearn.model_selection import train_test_split
 
+from extensions.judge.tests.plain_files.scored_files import AMOUNTS, CLASS_ROWS, CLASSES, SPLIT, check_script, found_by
+from extensions.judge.tests.plain_files.visits import visits
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.runs.sandbox import Sandbox
 from hexdag_lab.judge.plain_files.judging.first_stage import run_file
 from hexdag_lab.judge.plain_files.reporting.report_text import ReportText
 from hexdag_lab.judge.plain_files.source.reading import file_request
-from tests.judge.plain_files.scored_files import AMOUNTS, CLASS_ROWS, CLASSES, SPLIT, check_script, found_by
-from tests.judge.plain_files.visits import visits
 
 pytestmark = [pytest.mark.process, pytest.mark.slow]
 

@@ -2,10 +2,10 @@
 
 import pytest
 
+from extensions.judge.tests.plain_files.first_runs import first_run
+from extensions.judge.tests.plain_files.flats import flats
+from extensions.judge.tests.plain_files.samples import notebook_text
 from hexdag_lab.core.evidence.finding import first_mistake
-from tests.judge.plain_files.first_runs import first_run
-from tests.judge.plain_files.flats import flats
-from tests.judge.plain_files.samples import notebook_text
 
 pytestmark = pytest.mark.process
 

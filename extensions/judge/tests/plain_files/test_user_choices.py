@@ -13,7 +13,7 @@ from sklearn.pipeline import make_pipeline
 from sklearn.preprocessing import StandardScaler
 
 import hexdag_lab as hx
-from hexdag_lab.core.runs.model_arguments import dropped_arguments
+from hexdag_lab.judge.built_in_agents.model_arguments import dropped_arguments
 from hexdag_lab.judge.plain_files.running.tracing.model_description import (
     InputSample,
     arguments_of,

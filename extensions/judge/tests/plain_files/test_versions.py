@@ -6,11 +6,18 @@ from functools import partial
 import pytest
 
 import hexdag_lab as hx
+from extensions.judge.tests.plain_files.checked_cells import HONEST, REFITTED
+from extensions.judge.tests.plain_files.samples import (
+    LOAD,
+    MODEL,
+    NEIGHBOURS,
+    notebook_text,
+    write_notebook,
+    write_rows,
+)
 from hexdag_lab.judge.plain_files.check import CheckOptions, CheckScreen, check_request
 from hexdag_lab.judge.plain_files.judging import first_stage
 from hexdag_lab.judge.plain_files.source.reading import file_request
-from tests.judge.plain_files.checked_cells import HONEST, REFITTED
-from tests.judge.plain_files.samples import LOAD, MODEL, NEIGHBOURS, notebook_text, write_notebook, write_rows
 
 pytestmark = [pytest.mark.slow, pytest.mark.process]
 

@@ -9,20 +9,20 @@ from typing import Any
 import pytest
 
 import hexdag_lab as hx
+from extensions.judge.tests.plain_files.improved_notebook import MODEL, SPLIT, slow
+from extensions.judge.tests.plain_files.samples import notebook_text
+from extensions.judge.tests.plain_files.waiting_search import SCALE, File
+from extensions.judge.tests.plain_files.waiting_search import file as file
+from extensions.judge.tests.plain_files.waiting_search import request_of_cell as request_of_cell
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.runs.experiment import ExperimentRecord
 from hexdag_lab.judge.plain_files.cell_search import Opening, Search
 from hexdag_lab.judge.plain_files.source.reading import file_request
 from hexdag_lab.judge.plain_files.study.options import StudyOptions
 from hexdag_lab.judge.views.model.study_cell import study_cell
+from hexdag_lab.judge.views.model.without_gain import describe_tried, describe_visible_gain
 from hexdag_lab.judge.views.render.study_cell import study_cell_pictures
 from hexdag_lab.judge.views.session.study_cell import StudyCellSession
-from hexdag_lab.views.model.without_gain import describe_tried, describe_visible_gain
-from tests.judge.plain_files.improved_notebook import MODEL, SPLIT, slow
-from tests.judge.plain_files.samples import notebook_text
-from tests.judge.plain_files.waiting_search import SCALE, File
-from tests.judge.plain_files.waiting_search import file as file
-from tests.judge.plain_files.waiting_search import request_of_cell as request_of_cell
 from tests.runtime.kit import until
 
 

@@ -14,6 +14,7 @@ import psutil
 import pytest
 
 import hexdag_lab as hx
+from extensions.judge.tests.plain_files.samples import write_rows
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.judge.plain_files.judging.comparison.intervals import (
     PairedPredictions,
@@ -27,7 +28,6 @@ from hexdag_lab.judge.plain_files.running.confinement.private_copy import enter_
 from hexdag_lab.judge.plain_files.running.confinement.warm_parent import COLD_START, _surroundings, warm_parent
 from hexdag_lab.judge.plain_files.running.execution.file_imports import file_imports
 from hexdag_lab.judge.plain_files.source.cells import PlainFile
-from tests.judge.plain_files.samples import write_rows
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(sys.platform != "linux", reason="other systems start cold")]
 

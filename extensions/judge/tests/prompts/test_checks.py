@@ -6,9 +6,9 @@ from dataclasses import replace
 
 import pytest
 
+from extensions.judge.tests.prompts.tickets import model, read
 from hexdag_lab.judge.plain_files.prompts.figures import pair_rows
 from hexdag_lab.judge.plain_files.prompts.unseen import explain_unseen_calls
-from tests.judge.prompts.tickets import model, read
 
 PROGRAM = """\
 import random, time

@@ -14,10 +14,10 @@ import pandas as pd
 import pytest
 
 import hexdag_lab as hx
+from extensions.judge.tests.prompts.tickets import model, tickets
 from hexdag_lab.cli.main import main
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.testing.endpoint import Misbehaviour, ScriptedEndpoint
-from tests.judge.prompts.tickets import model, tickets
 from tests.notebooks.kernels import Kernel
 
 pytestmark = pytest.mark.slow

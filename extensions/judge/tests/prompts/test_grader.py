@@ -6,7 +6,7 @@ from functools import cache
 
 import pytest
 
-from tests.judge.prompts.tickets import read
+from extensions.judge.tests.prompts.tickets import read
 
 LOOP = """\
 import json, difflib

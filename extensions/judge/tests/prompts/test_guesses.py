@@ -8,12 +8,12 @@ from dataclasses import replace
 
 import pytest
 
+from extensions.judge.tests.prompts.tickets import LABELS, answer_for, model, read, tickets
 from hexdag_lab.core.evidence.cost_text import cost_line
 from hexdag_lab.core.runs.model_calls import DEFAULT_MODELS
 from hexdag_lab.judge.plain_files.judging.comparison.prompt_edit import _other_evaluation, judge_passes
 from hexdag_lab.judge.plain_files.prompts.calls import cost_of
 from hexdag_lab.judge.plain_files.prompts.figures import describe_changes, main_score_of, pair_rows
-from tests.judge.prompts.tickets import LABELS, answer_for, model, read, tickets
 
 ROWS = "rows = load_rows()\n"
 LOOP = """

@@ -9,6 +9,7 @@ from dataclasses import replace
 
 import pytest
 
+from extensions.judge.tests.prompts.tickets import read, tickets
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.evidence.finding import failed
 from hexdag_lab.core.evidence.row_changes import CostOfPass
@@ -23,7 +24,6 @@ from hexdag_lab.judge.plain_files.prompts.halves import deal_rows, keys_of
 from hexdag_lab.judge.plain_files.prompts.scored_pass import AnsweredRow
 from hexdag_lab.judge.plain_files.source.cells import PlainFile
 from hexdag_lab.judge.plain_files.source.request import FileRequest
-from tests.judge.prompts.tickets import read, tickets
 
 INPUTS = ["Where is my parcel today?", "hello"]
 PROMPTS = [f"Sort this: {text}" for text in INPUTS]

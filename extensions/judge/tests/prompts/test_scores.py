@@ -8,10 +8,10 @@ from textwrap import indent
 import pytest
 from sklearn.metrics import f1_score
 
+from extensions.judge.tests.prompts.tickets import answer_for, model, read, tickets
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.judge.plain_files.prompts.figures import group_rows
 from hexdag_lab.judge.plain_files.prompts.scored_pass import ScoreName
-from tests.judge.prompts.tickets import answer_for, model, read, tickets
 
 HEAD = """\
 import asyncio, json, statistics, time

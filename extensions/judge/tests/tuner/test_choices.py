@@ -4,8 +4,8 @@ import ast
 
 import pytest
 
-from hexdag_lab.core.runs.model_arguments import dropped_arguments
 from hexdag_lab.core.studies.plan_parts import ModelInput, ProjectFacts
+from hexdag_lab.judge.built_in_agents.model_arguments import dropped_arguments
 from hexdag_lab.judge.built_in_agents.tuner.locating import LocatedModel
 from hexdag_lab.judge.built_in_agents.tuner.space import SearchSpace, TunedCode
 

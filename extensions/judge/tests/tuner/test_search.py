@@ -7,12 +7,12 @@ from types import SimpleNamespace
 
 import pytest
 
+from extensions.judge.tests.file_changes.tidying import change_of
 from hexdag_lab.core.studies.plan_parts import ModelInput
 from hexdag_lab.judge.built_in_agents.tuner.agent import _joins_comparison
 from hexdag_lab.judge.built_in_agents.tuner.search import Attempted, next_candidate
 from hexdag_lab.judge.built_in_agents.tuner.space import SearchSpace, TunedCode
 from hexdag_lab.lab.study.turns import slots_for_each
-from tests.judge.file_changes.tidying import change_of
 
 TREE = SearchSpace(TunedCode({1: "model = DecisionTreeClassifier()"}), ModelInput())
 BOOSTING = "HistGradientBoostingClassifier"

@@ -10,7 +10,7 @@ from sklearn.datasets import make_friedman1
 from sklearn.tree import DecisionTreeRegressor
 
 import hexdag_lab as hx
-from tests.judge.plain_files.samples import CELLS, write_notebook
+from extensions.judge.tests.plain_files.samples import CELLS, write_notebook
 from tests.worker.sandbox.confined import MARKS
 
 pytestmark = pytest.mark.slow

@@ -5,13 +5,13 @@ from __future__ import annotations
 from pathlib import Path
 
 import hexdag_lab as hx
+from extensions.judge.tests.plain_files.samples import notebook_text
 from hexdag_lab.core.evidence.evidence import Evidence
 from hexdag_lab.core.evidence.file_check import BaseComparison, FileCheck, MainScore
 from hexdag_lab.core.evidence.finding import Finding
 from hexdag_lab.judge.file_changes.histories import open_history
 from hexdag_lab.judge.file_changes.history.history import FileHistory
 from hexdag_lab.judge.file_changes.history.reading import read_code
-from tests.judge.plain_files.samples import notebook_text
 
 LOAD = """import pandas as pd
 from sklearn.model_selection import train_test_split

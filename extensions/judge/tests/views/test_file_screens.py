@@ -13,6 +13,12 @@ from typing import Any
 import pytest
 
 import hexdag_lab as hx
+from extensions.judge.tests.file_changes.history.files import write
+from extensions.judge.tests.plain_files.fixes import CELLS as LEAKY_CELLS
+from extensions.judge.tests.plain_files.fixes import propose
+from extensions.judge.tests.plain_files.released_store import released  # noqa: F401
+from extensions.judge.tests.plain_files.samples import NEIGHBOURS, notebook_text, write_notebook
+from extensions.judge.tests.views.histories import LEAK, OTHER_ROWS, cells, record, record_week
 from hexdag_lab.core.evidence.file_history import RecordedScore
 from hexdag_lab.core.evidence.finding import Finding
 from hexdag_lab.judge.file_changes.histories import open_history
@@ -25,14 +31,8 @@ from hexdag_lab.judge.views.model.file_history import ONLY_SECRETS, version_rows
 from hexdag_lab.judge.views.session.followed_file import FollowedFile
 from hexdag_lab.runtime.temporary_folders import CELLS_PREFIX, owned
 from tests.depth import deep
-from tests.judge.file_changes.history.files import write
-from tests.judge.plain_files.fixes import CELLS as LEAKY_CELLS
-from tests.judge.plain_files.fixes import propose
-from tests.judge.plain_files.released_store import released  # noqa: F401
-from tests.judge.plain_files.samples import NEIGHBOURS, notebook_text, write_notebook
 from tests.lab.conftest import load
 from tests.runtime.kit import until
-from tests.views.histories import LEAK, OTHER_ROWS, cells, record, record_week
 from tests.views.protocol import only_declared_messages
 from tests.views.screens import Screen
 

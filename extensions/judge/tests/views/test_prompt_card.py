@@ -9,6 +9,19 @@ import pytest
 from rich.cells import cell_len
 
 import hexdag_lab as hx
+from extensions.judge.tests.views.prompts import (
+    INPUT,
+    LARGE,
+    NEW_PROMPT,
+    OLD_PROMPT,
+    SMALL,
+    UNPRICED,
+    changes_of,
+    evidence_of,
+    record_edit,
+    score_of,
+)
+from extensions.judge.tests.views.terminal_screen import on_screen
 from hexdag_lab.core.evidence.cost_text import cost_line, trade_off
 from hexdag_lab.core.evidence.file_check import BaseComparison
 from hexdag_lab.core.evidence.finding import Finding
@@ -23,20 +36,6 @@ from hexdag_lab.views.model.evidence import evidence_data
 from hexdag_lab.views.render.pictures import listing
 from hexdag_lab.views.render.terminal import diff as diff_in_terminal
 from hexdag_lab.views.render.verdict_card import verdict_card_html
-from tests.views.terminal_screen import on_screen
-
-from .prompts import (
-    INPUT,
-    LARGE,
-    NEW_PROMPT,
-    OLD_PROMPT,
-    SMALL,
-    UNPRICED,
-    changes_of,
-    evidence_of,
-    record_edit,
-    score_of,
-)
 
 DIFF = list(unified_diff([OLD_PROMPT], [NEW_PROMPT], "v1/a.py", "v2/a.py", lineterm=""))
 CHANGED_LINES = changed_lines(DIFF, "a.py")

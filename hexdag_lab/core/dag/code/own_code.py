@@ -14,7 +14,9 @@ THIS = __name__.partition(".")[0]
 FILE_NODES = f"{THIS}.judge.plain_files."
 _SEPARATOR = "\\" if sys.platform == "win32" else "/"
 _STANDARD_LIBRARY = json.__path__[0].rpartition(_SEPARATOR)[0]  # sysconfig would read files to tell
-_FOLDERS = (_STANDARD_LIBRARY, *sys.modules[THIS].__path__)
+#: where this package is; in a checkout, the judge has a second folder
+PACKAGE_FOLDERS = tuple(sys.modules[THIS].__path__)
+_FOLDERS = (_STANDARD_LIBRARY, *PACKAGE_FOLDERS)
 _LIBRARIES = ("<frozen ", *(folder + _SEPARATOR for folder in _FOLDERS))
 
 

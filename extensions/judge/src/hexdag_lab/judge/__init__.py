@@ -1,6 +1,6 @@
 """The judge of files: it checks and improves an ordinary notebook or script, without a graph.
 
-It is optional: no other module imports it, and `support/judge_registry.py` lists the parts that others load on demand.
+No module of the workbench imports it; `parts.py` lists what the workbench loads on demand.
 Begin with `plain_files`, which runs a file and looks for faults. `file_changes` keeps the file's history, and
 `built_in_agents` propose edits to it. `views`, `widgets` and `cli` show all this.
 
@@ -23,3 +23,17 @@ A word that names a class, such as `Deal` or `Start`, is explained there. These 
 - use: a call that predicts or transforms, such as `scaler.transform(X_test)`. In a history, one scoring of the test
   rows.
 """
+
+import sys
+
+from hexdag_lab.core.base.errors import HexdagError
+
+__version__ = "0.11.0"
+_workbench_version = sys.modules["hexdag_lab"].__version__  # an import would go up, to the public names
+
+# The judge uses the workbench's inner modules, which change from one release to the next.
+if _workbench_version != __version__:
+    raise HexdagError(
+        f"hexdag-lab-judge {__version__} does not fit hexdag-lab {_workbench_version}; "
+        "install both from one clone: pip install . ./extensions/judge"
+    )

@@ -1,7 +1,7 @@
 """Are the built-in agents ahead of AutoGluon, in the same time on one core?
 
     sh .ci/automl
-    python -m tests.benchmarks.search SOURCES RESULTS --lightgbm FOLDER [--jobs 2]
+    python -m extensions.judge.tests.benchmarks.search SOURCES RESULTS --lightgbm FOLDER [--jobs 2]
 
 SOURCES has checkouts of the repositories that sources.py lists. FOLDER has LightGBM, from
 `pip install --no-deps --target FOLDER lightgbm`. RESULTS keeps each run's predictions, log and diff, and the same
@@ -31,10 +31,10 @@ from concurrent.futures import ThreadPoolExecutor
 from importlib.util import find_spec
 from pathlib import Path
 
+from extensions.judge.tests.benchmarks.search.contenders import HERE, HERS, OURS, RIVALS, Entry, Settings, run_entry
+from extensions.judge.tests.benchmarks.search.report import report
+from extensions.judge.tests.benchmarks.search.tasks import DEFAULT_TABLES, TASKS, Task
 from tests.benchmarks.page import machine
-from tests.benchmarks.search.contenders import HERE, HERS, OURS, RIVALS, Entry, Settings, run_entry
-from tests.benchmarks.search.report import report
-from tests.benchmarks.search.tasks import DEFAULT_TABLES, TASKS, Task
 
 
 def parse_options() -> argparse.Namespace:

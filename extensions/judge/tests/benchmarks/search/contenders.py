@@ -15,8 +15,8 @@ from typing import Any
 
 import numpy as np
 
+from extensions.judge.tests.benchmarks.search.tasks import Task
 from hexdag_lab.lab.pull.changed_cells import read_cells
-from tests.benchmarks.search.tasks import Task
 
 HERE = Path(__file__).parent
 OURS = ("ours-lightgbm", "ours-sklearn")

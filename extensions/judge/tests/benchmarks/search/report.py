@@ -6,9 +6,9 @@ from collections.abc import Iterator, Sequence
 from itertools import product
 from pathlib import Path
 
-from tests.benchmarks.search.bootstrap import Gain, error_removed, score
-from tests.benchmarks.search.contenders import HERS, OURS, RIVALS, Entry, Settings
-from tests.benchmarks.search.tasks import HELD_OUT, Task
+from extensions.judge.tests.benchmarks.search.bootstrap import Gain, error_removed, score
+from extensions.judge.tests.benchmarks.search.contenders import HERS, OURS, RIVALS, Entry, Settings
+from extensions.judge.tests.benchmarks.search.tasks import HELD_OUT, Task
 
 MISSING = "-"
 

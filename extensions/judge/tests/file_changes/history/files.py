@@ -2,11 +2,11 @@
 
 import json
 
+from extensions.judge.tests.plain_files.samples import notebook_text
 from hexdag_lab.core.evidence.evidence import Evidence
 from hexdag_lab.core.evidence.file_check import BaseComparison, FileCheck, MainScore
 from hexdag_lab.judge.file_changes.histories import open_history
 from hexdag_lab.judge.file_changes.history.reading import read_code
-from tests.judge.plain_files.samples import notebook_text
 
 
 def write(path, content):

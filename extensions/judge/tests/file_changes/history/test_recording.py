@@ -9,13 +9,13 @@ from dataclasses import replace
 import pytest
 
 import hexdag_lab as hx
+from extensions.judge.tests.file_changes.history.files import check_of, record, write
+from extensions.judge.tests.plain_files.samples import notebook_text
 from hexdag_lab.cli.main import main
 from hexdag_lab.judge.file_changes.histories import file_histories, history_lab, open_history, store_of_history
 from hexdag_lab.judge.file_changes.history.code import FileCode
 from hexdag_lab.judge.file_changes.history.reading import read_code
 from hexdag_lab.lab.lab import DEFAULT_STORE
-from tests.judge.file_changes.history.files import check_of, record, write
-from tests.judge.plain_files.samples import notebook_text
 
 JOB = "".join(f"step_{number}()\n" for number in range(5)) + "fit(depth=1)\n"
 DEEPER = JOB.replace("depth=1", "depth=6")

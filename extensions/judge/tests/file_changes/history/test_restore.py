@@ -9,12 +9,12 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 import hexdag_lab as hx
+from extensions.judge.tests.file_changes.history.files import cells_of, check_of, record, texts_of, write
 from hexdag_lab.judge.file_changes.history import unsaved
 from hexdag_lab.judge.file_changes.history.code import statement_keys
 from hexdag_lab.judge.file_changes.history.edits import edits_to
 from hexdag_lab.judge.file_changes.history.reading import read_code
 from hexdag_lab.judge.file_changes.history.splice import splice_cells, splice_script
-from tests.judge.file_changes.history.files import cells_of, check_of, record, texts_of, write
 
 OLD = ["# Churn", "df = load()", "model = fit(df, depth=1)", "print(score(model))"]
 NEW = [cell.replace("depth=1", "depth=6") for cell in OLD]

@@ -4,12 +4,12 @@ from pathlib import Path
 
 import pytest
 
+from extensions.judge.tests.file_changes.history.files import write
 from hexdag_lab.judge.file_changes.history.code import FileCode, is_same_version
 from hexdag_lab.judge.file_changes.history.diffs import unified_diff
 from hexdag_lab.judge.file_changes.history.reading import read_code
 from hexdag_lab.judge.file_changes.history.titles import MAX_LENGTH, title_of_edit
 from hexdag_lab.judge.plain_files.source.edits import changed_cells
-from tests.judge.file_changes.history.files import write
 
 LOAD, FIT, SCORE = "df = load('a.csv')\nX = df[['age']]", "model = Tree(max_depth=1).fit(X, y)", "print(f1(y, p))"
 CELLS = [LOAD, FIT, SCORE]

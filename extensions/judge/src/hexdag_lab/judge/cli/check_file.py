@@ -11,11 +11,11 @@ from contextlib import nullcontext, redirect_stdout
 from functools import partial
 
 from hexdag_lab.cli.parser import screen
-from hexdag_lab.cli.progress_line import ProgressLine
 from hexdag_lab.cli.questions import is_yes, typed_answer
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.base.urls import without_password
 from hexdag_lab.core.evidence.finding import Finding
+from hexdag_lab.judge.cli.progress_line import ProgressLine
 from hexdag_lab.judge.file_changes.histories import store_of_history
 from hexdag_lab.judge.plain_files.check import CheckOptions, CheckScreen, check_request
 from hexdag_lab.judge.plain_files.reporting.first_answer import FirstAnswer

@@ -23,7 +23,7 @@ def new_notebook(seed: int = 0) -> Path:
             folder = Path(f"{FOLDER}-{number}")
     (folder / ".gitignore").write_text("# Made by hexdag-lab demo. You can delete this folder.\n*\n", "utf-8")
     # The sandbox can read packages. In a folder of this name, an experiment that reads the original is noticed.
-    data = files(__package__) / "datasets" / DATA
+    data = files("hexdag_lab.demo") / "datasets" / DATA
     (folder / DATA).write_bytes(data.read_bytes())
     return write_notebook(folder / NOTEBOOK, seed)
 

@@ -15,7 +15,7 @@ from hexdag_lab.cli.demo_ending import free_run_id, offer_dashboard, program, sa
 from hexdag_lab.cli.demo_pager import DemoPager
 from hexdag_lab.cli.parser import screen
 from hexdag_lab.demo.chat import ANSWER_SECONDS
-from hexdag_lab.demo.project import ORIGINAL, new_notebook, write_notebook
+from hexdag_lab.judge.cli.demo_project import ORIGINAL, new_notebook, write_notebook
 from hexdag_lab.judge.file_changes.histories import open_history
 from hexdag_lab.judge.file_changes.history.text import history_lines
 from hexdag_lab.lab import Lab

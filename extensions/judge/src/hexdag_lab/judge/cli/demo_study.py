@@ -19,8 +19,8 @@ from hexdag_lab.core.machine.explain.title import title_of
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.studies.opening import evidence_now
 from hexdag_lab.core.proposals.proposal import ProposalState
-from hexdag_lab.demo.reviewers import POLICY, reviewers
 from hexdag_lab.judge.built_in_agents.listing import default_agents
+from hexdag_lab.judge.cli.demo_reviewers import POLICY, reviewers
 from hexdag_lab.judge.plain_files.source.reading import file_request
 from hexdag_lab.judge.plain_files.study.driver import Driver, DriverScreen
 from hexdag_lab.judge.plain_files.study.options import StudyOptions

@@ -17,14 +17,11 @@ from rich.console import Console
 from rich.text import Text
 
 from hexdag_lab.agents import Agent, name_of
-from hexdag_lab.cli.folder_lock import lock_working_directory
 from hexdag_lab.cli.follow import WORDS
 from hexdag_lab.cli.follow_study import follow_study, say_detached
 from hexdag_lab.cli.named_agents import named_reviewers
 from hexdag_lab.cli.parser import improving_lab, must_exist, screen
-from hexdag_lab.cli.progress_line import ProgressLine
 from hexdag_lab.cli.questions import is_yes, typed_answer
-from hexdag_lab.cli.smaller import ask_about_columns, ask_about_parts, other_answers
 from hexdag_lab.cli.study_limits import ADD_AGAIN, advice_on_limits, asks_for_other_limits, is_short_search
 from hexdag_lab.command_agents.agent import CommandExperiments
 from hexdag_lab.core.base.errors import LabInUse, Refused
@@ -40,6 +37,9 @@ from hexdag_lab.core.studies.file_plan import SHORT_SEARCH, FilePlan
 from hexdag_lab.core.studies.plan_text import finding_rows, format_rows
 from hexdag_lab.core.studies.terms import DEFAULT_EXPERIMENTS, DEFAULT_REPEATS, UNLIMITED, describe_count
 from hexdag_lab.core.votes.ballot import Choice
+from hexdag_lab.judge.cli.folder_lock import lock_working_directory
+from hexdag_lab.judge.cli.progress_line import ProgressLine
+from hexdag_lab.judge.cli.smaller import ask_about_columns, ask_about_parts, other_answers
 from hexdag_lab.judge.file_changes.histories import history_in_store, store_of_history
 from hexdag_lab.judge.plain_files.judging.first_stage import CheckedFile
 from hexdag_lab.judge.plain_files.reporting.report import Report
@@ -50,6 +50,7 @@ from hexdag_lab.judge.plain_files.study.cluster import describe_cluster
 from hexdag_lab.judge.plain_files.study.driver import Driver, DriverScreen, is_score_in_doubt
 from hexdag_lab.judge.plain_files.study.earlier_studies import continuing, outdated_by
 from hexdag_lab.judge.plain_files.study.options import StudyOptions
+from hexdag_lab.judge.views.model.without_gain import without_gain
 from hexdag_lab.judge.views.render.terminal_verdict import print_verdict
 from hexdag_lab.lab import Lab, ProposalHandle, Study
 from hexdag_lab.lab.connection.blob_users import sqlite_path
@@ -57,7 +58,6 @@ from hexdag_lab.lab.lab import DEFAULT_STORE
 from hexdag_lab.lab.study.built_in import BuiltInExperiments
 from hexdag_lab.runtime.pools.local.head_start import expecting_lab
 from hexdag_lab.views.model.changed_rows import add_row_texts
-from hexdag_lab.views.model.without_gain import without_gain
 from hexdag_lab.views.render import terminal, terminal_study
 
 from .fix_file import NO_FIX, has_fix, offer_fix

@@ -10,9 +10,8 @@ from rich.live import Live
 from rich.spinner import Spinner
 from rich.text import Text
 
+from hexdag_lab.cli.output import screen
 from hexdag_lab.core.base.safe_text import safe_line
-
-from .output import screen
 
 
 class ProgressLine(AbstractContextManager["ProgressLine"]):

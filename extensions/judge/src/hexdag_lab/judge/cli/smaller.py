@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
+from hexdag_lab.cli.parser import screen
+from hexdag_lab.cli.questions import typed_answer
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.evidence.text import column_question, hidden_column_question
 from hexdag_lab.lab import ProposalHandle, Study
 from hexdag_lab.views.model.parts import hidden_columns
-
-from .parser import screen
-from .questions import typed_answer
 
 _ANSWERS = {"y": True, "yes": True, "n": False, "no": False}
 

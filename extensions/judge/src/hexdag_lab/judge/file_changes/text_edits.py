@@ -7,8 +7,8 @@ from collections.abc import Iterable
 from functools import lru_cache
 from typing import NamedTuple
 
-from .code.syntax import lines_of
-from .magics import translate_cell
+from hexdag_lab.core.dag.code.syntax import lines_of
+from hexdag_lab.core.dag.magics import translate_cell
 
 
 class TextEdit(NamedTuple):

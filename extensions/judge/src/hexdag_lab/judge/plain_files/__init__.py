@@ -1,6 +1,6 @@
 """Checks and studies of an ordinary notebook or script: `hx.check`, `hx.history` and `hx.improve`.
 
-Begin with `check.py`, and follow it into `judging/first_stage.py`. `docs/judge/architecture.md` follows one table
+Begin with `check.py`, and follow it into `judging/first_stage.py`. `docs/architecture.md` follows one table
 through the packages. They are arranged by job, and import only downwards:
 
 - `reporting`, `study`: the report, and the graph of a file's study.

@@ -9,11 +9,11 @@ from typing import NamedTuple
 from hexdag_lab.core.dag.code.slicing import bound_by
 from hexdag_lab.core.dag.code.syntax import ImportStatement, first_line, name_nodes
 from hexdag_lab.core.dag.regions import RegionKey
-from hexdag_lab.core.dag.text_edits import margin_at
 from hexdag_lab.judge.built_in_agents.tuner.families import LIGHTGBM, Family
 from hexdag_lab.judge.built_in_agents.tuner.pipelines import ModelPipeline, column_transformer_of, pipeline_around
 from hexdag_lab.judge.built_in_agents.tuner.reading import EstimatorCall, estimator_calls, nodes_in, statements_in
 from hexdag_lab.judge.built_in_agents.tuner.writing import WIDTH, TextEdit, edited, fill_lines, span, with_imports
+from hexdag_lab.judge.file_changes.text_edits import margin_at
 
 from .placing import insert_above
 from .reading import Regions, keyed_statements, quotation_mark

@@ -7,7 +7,7 @@ import json
 from collections.abc import Collection, Mapping
 from typing import NamedTuple
 
-from hexdag_lab.core.runs.model_arguments import ON_COLUMNS, USUAL_LOSS, Requirement, requirements_in
+from hexdag_lab.judge.built_in_agents.model_arguments import ON_COLUMNS, USUAL_LOSS, Requirement, requirements_in
 
 from . import families, writing
 from .families import Family

@@ -8,10 +8,10 @@ from collections.abc import Container, Mapping, Sequence
 
 from hexdag_lab.core.dag.code.source import import_block
 from hexdag_lab.core.dag.code.syntax import Function, first_line, has_no_effect, lines_of, name_nodes
-from hexdag_lab.core.dag.text_edits import TextEdit as TextEdit
-from hexdag_lab.core.dag.text_edits import edited as edited
-from hexdag_lab.core.dag.text_edits import margin_at
-from hexdag_lab.core.dag.text_edits import span as span
+from hexdag_lab.judge.file_changes.text_edits import TextEdit as TextEdit
+from hexdag_lab.judge.file_changes.text_edits import edited as edited
+from hexdag_lab.judge.file_changes.text_edits import margin_at
+from hexdag_lab.judge.file_changes.text_edits import span as span
 
 from .families import KnobValue, Verbatim
 from .reading import EstimatorCall, TextKey, called_name, imported_names, nodes_in, statements_in

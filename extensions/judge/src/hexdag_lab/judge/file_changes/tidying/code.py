@@ -12,8 +12,8 @@ from typing import Literal, NamedTuple
 from hexdag_lab.core.dag.cells import is_notebook, statements_of
 from hexdag_lab.core.dag.code.syntax import lines_of
 from hexdag_lab.core.dag.regions import RegionKey
-from hexdag_lab.core.dag.text_edits import TextEdit, edited, span
 from hexdag_lab.core.studies.plan_parts import WholeFile
+from hexdag_lab.judge.file_changes.text_edits import TextEdit, edited, span
 
 PieceAccess = Literal["all", "imports", "none"]
 """What tidying may change in a region. "imports" includes comments, which do not run."""

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from hexdag_lab.core.dag.code.syntax import first_line, lines_of
-from hexdag_lab.core.dag.text_edits import TextEdit, span
+from hexdag_lab.judge.file_changes.text_edits import TextEdit, span
 
 from .code import ParsedCode, PlacedEdits, are_allowed
 from .labels import edits_at

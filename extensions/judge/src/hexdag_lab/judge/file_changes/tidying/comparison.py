@@ -10,7 +10,7 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from hexdag_lab.core.dag.text_edits import TextEdit, edited, margin_at, span
+from hexdag_lab.judge.file_changes.text_edits import TextEdit, edited, margin_at, span
 
 from .code import ParsedCode, PlacedEdits, are_allowed, called_name
 from .flow import ModelFlow

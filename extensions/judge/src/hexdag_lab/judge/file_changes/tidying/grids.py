@@ -5,7 +5,7 @@ from __future__ import annotations
 import ast
 from collections.abc import Iterator, Sequence
 
-from hexdag_lab.core.dag.text_edits import TextEdit, margin_at, span
+from hexdag_lab.judge.file_changes.text_edits import TextEdit, margin_at, span
 
 from .code import ParsedCode, PlacedEdits, are_allowed, called_name
 from .replacement import ReplacedModel

@@ -10,7 +10,7 @@ from pathlib import PurePosixPath
 
 from hexdag_lab.core.dag.code.source import import_block
 from hexdag_lab.core.dag.code.syntax import ImportStatement, lines_of, single_imports
-from hexdag_lab.core.dag.text_edits import TextEdit, margin_at, span
+from hexdag_lab.judge.file_changes.text_edits import TextEdit, margin_at, span
 
 from .code import ParsedCode
 from .kinds import kind_of

@@ -12,7 +12,7 @@ from itertools import count
 from typing import NamedTuple
 
 from hexdag_lab.core.dag.code.syntax import ImportStatement, first_line, lines_of, name_nodes
-from hexdag_lab.core.dag.text_edits import TextEdit, edited, margin_at, span
+from hexdag_lab.judge.file_changes.text_edits import TextEdit, edited, margin_at, span
 
 from .block import BlockStatement, CannotJoin, ModelBlock, StatementRun
 from .code import ParsedCode, PlacedEdits, apply_edits, are_allowed

@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterator
 from typing import NamedTuple
 
 from hexdag_lab.core.dag.code.syntax import root_of
-from hexdag_lab.core.dag.text_edits import TextEdit, span
+from hexdag_lab.judge.file_changes.text_edits import TextEdit, span
 
 from .code import ParsedCode, PlacedEdits, are_allowed, called_name
 from .flow import ModelSet

@@ -5,7 +5,7 @@ from __future__ import annotations
 import ast
 from collections.abc import Collection, Iterator
 
-from hexdag_lab.core.dag.text_edits import TextEdit
+from hexdag_lab.judge.file_changes.text_edits import TextEdit
 
 from .code import ParsedCode, PlacedEdits, called_name
 from .flow import FlowVariable, ModelFlow, ModelSet

@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from hexdag_lab.core.dag.text_edits import TextEdit, span
+from hexdag_lab.judge.file_changes.text_edits import TextEdit, span
 
 from .code import ParsedCode, PlacedEdits, called_name
 from .comments import comments_at

@@ -6,7 +6,7 @@ import ast
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from hexdag_lab.core.dag.text_edits import TextEdit, margin_at, span
+from hexdag_lab.judge.file_changes.text_edits import TextEdit, margin_at, span
 
 from .block import BlockStatement, CannotJoin, ModelBlock
 from .code import ParsedCode, PlacedEdits, called_name

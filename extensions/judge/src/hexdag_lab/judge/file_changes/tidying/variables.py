@@ -9,7 +9,7 @@ from collections.abc import Container, Iterator
 from typing import NamedTuple
 
 from hexdag_lab.core.dag.code.syntax import Function
-from hexdag_lab.core.dag.text_edits import TextEdit
+from hexdag_lab.judge.file_changes.text_edits import TextEdit
 
 from .code import PlacedEdits, are_allowed, called_name
 from .flow import FlowVariable

@@ -1,7 +1,7 @@
 """The checks of the user's file. They reason from its first run, in that process. A new one is a file, and a line here.
 
 A check gets a `CheckedRun`, and yields that it has passed, what it found, or why it cannot run. Only one that makes
-remarks, or is about code that the file lacks, may yield nothing. Each id has a section in `docs/judge/checks.md`.
+remarks, or is about code that the file lacks, may yield nothing. Each id has a section in `docs/checks.md`.
 
 Begin with `enough_rows.py` as an example, and with `facts/checked_run.py` for what a check can see.
 """

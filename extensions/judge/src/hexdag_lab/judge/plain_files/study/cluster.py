@@ -12,10 +12,10 @@ from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.evidence.finding import Finding, doubt, remark
 from hexdag_lab.core.runs.worker import WORKER_MEMORY, Worker, has_memory, needed_memory
 from hexdag_lab.core.studies.file_plan import FilePlan
+from hexdag_lab.judge.plain_files.study.cluster_manager import has_manager
 from hexdag_lab.lab import Lab
 from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.runtime.pools import pool_text
-from hexdag_lab.runtime.pools.dask.manager import has_manager
 
 POLL_INTERVAL = 0.25
 MAX_NAMES = 3

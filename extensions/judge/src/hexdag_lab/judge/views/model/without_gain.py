@@ -13,8 +13,7 @@ from hexdag_lab.core.runs.experiment import BASELINE, ExperimentRecord
 from hexdag_lab.core.studies.file_plan import FilePlan
 from hexdag_lab.core.studies.terms import describe_count
 from hexdag_lab.lab import Study
-
-from . import wording
+from hexdag_lab.views.model import wording
 
 MAX_IDEAS = 6
 MAX_IDEA_LENGTH = 60

@@ -13,13 +13,13 @@ from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.judge.file_changes.history.pulls import write_version
 from hexdag_lab.judge.plain_files.cell_search import Search
 from hexdag_lab.judge.views.model.study_cell import find_change, merged_edits, study_cell
+from hexdag_lab.judge.views.render.model_errors import errors_html
 from hexdag_lab.lab import ProposalHandle, Run, Study
 from hexdag_lab.lab.kernel import current_shell
 from hexdag_lab.lab.lab import connection_of, lab_of
 from hexdag_lab.lab.run import run_holding
 from hexdag_lab.views.model.messages import CellRequest, DoneMessage, ToPage, ToServer
 from hexdag_lab.views.model.study_data import SavedPicture, StudyCellData
-from hexdag_lab.views.render.model_errors import errors_html
 from hexdag_lab.views.session.board import BoardSession
 from hexdag_lab.views.session.proposal_card import ProposalPart
 from hexdag_lab.views.session.updates import PageClosed, Updates

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 
 from hexdag_lab.core.dag.cells import is_notebook
 from hexdag_lab.core.dag.code.slicing import bound_by, changed_by, leading_to, read_by
-from hexdag_lab.core.runs.model_arguments import DroppedArgument, dropped_arguments
+from hexdag_lab.judge.built_in_agents.model_arguments import DroppedArgument, dropped_arguments
 from hexdag_lab.judge.plain_files.probes.saved_model import ModelSave, why_not_saved
 from hexdag_lab.judge.plain_files.rows.labels import are_alike, are_equal, length
 from hexdag_lab.judge.plain_files.running.confinement.private_files import private_files

@@ -37,7 +37,7 @@ _NAMES = {
 }
 
 
-class _Reading(NamedTuple):
+class _PossibleMetric(NamedTuple):
     """A metric that `evaluate` may have computed."""
 
     metric: str
@@ -81,32 +81,32 @@ def reproduced_metrics(results: Mapping[str, Any], labels: Array, output: Array)
             yield call
 
 
-def _readings(labels: Array, output: Array) -> Iterator[_Reading]:
+def _readings(labels: Array, output: Array) -> Iterator[_PossibleMetric]:
     """Yield each metric of scikit-learn that Keras may have computed, with the output converted for it."""
     if labels.dtype.kind not in "biuf" or output.ndim > 2:
         return
     if labels.shape == output.shape:
         for metric in ("mean_squared_error", "mean_absolute_error", "root_mean_squared_error", "r2_score"):
-            yield _Reading(metric, labels, output)
+            yield _PossibleMetric(metric, labels, output)
     is_binary = np.isin(labels, (0, 1)).all()
     output = output.astype(float)
     are_probabilities = output.min() >= 0 and output.max() <= 1
     if output.ndim == 1 and is_binary:
         for threshold in (0.5, 0):  # the second is for logits
             for metric in ("accuracy_score", "precision_score", "recall_score"):
-                yield _Reading(metric, labels, (output > threshold).astype(labels.dtype))
+                yield _PossibleMetric(metric, labels, (output > threshold).astype(labels.dtype))
         probabilities = output if are_probabilities else np.exp(-np.logaddexp(0, -output))
-        yield _Reading("log_loss", labels, probabilities, {"labels": [0, 1]})
-        yield _Reading("roc_auc_score", labels, probabilities)
+        yield _PossibleMetric("log_loss", labels, probabilities, {"labels": [0, 1]})
+        yield _PossibleMetric("roc_auc_score", labels, probabilities)
     elif output.ndim == 2 and (labels.ndim == 1 or (is_binary and (labels.sum(axis=1) == 1).all())):
         classes = labels.argmax(axis=1) if labels.ndim == 2 else labels
-        yield _Reading("accuracy_score", classes, output.argmax(axis=1))
+        yield _PossibleMetric("accuracy_score", classes, output.argmax(axis=1))
         shares = output if are_probabilities else np.exp(output - output.max(axis=1, keepdims=True))
         probabilities = shares / shares.sum(axis=1, keepdims=True)
-        yield _Reading("log_loss", classes, probabilities, {"labels": list(range(output.shape[1]))})
+        yield _PossibleMetric("log_loss", classes, probabilities, {"labels": list(range(output.shape[1]))})
 
 
-def _reproduce(reading: _Reading, name: str, value: float, *, is_named: bool) -> MetricCall | None:
+def _reproduce(reading: _PossibleMetric, name: str, value: float, *, is_named: bool) -> MetricCall | None:
     """Return a metric call if computing this reading gives Keras' `value`, or one that Keras approximates."""
     metric, labels, predictions, keywords = reading
     with suppress(TypeError, ValueError), warnings.catch_warnings():  # the metric does not take these labels

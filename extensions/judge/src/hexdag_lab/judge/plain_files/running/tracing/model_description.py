@@ -15,7 +15,7 @@ import pandas as pd
 
 from hexdag_lab.core.base.wording import counted, listed, shortened
 from hexdag_lab.core.dag.code.own_code import is_own
-from hexdag_lab.core.runs.model_arguments import ON_COLUMNS, ModelArguments, requirements_in
+from hexdag_lab.judge.built_in_agents.model_arguments import ON_COLUMNS, ModelArguments, requirements_in
 
 SAMPLE_ROWS = 50
 MAX_DEPTH = 6

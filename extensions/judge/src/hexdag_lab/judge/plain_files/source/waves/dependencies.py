@@ -11,8 +11,16 @@ import re
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
-from .slicing import bound_by, changed_by, read_by
-from .syntax import Function, ImportStatement, attribute_chain, global_statements, root_of, run_at_once, string_of
+from hexdag_lab.core.dag.code.slicing import bound_by, changed_by, read_by
+from hexdag_lab.core.dag.code.syntax import (
+    Function,
+    ImportStatement,
+    attribute_chain,
+    global_statements,
+    root_of,
+    run_at_once,
+    string_of,
+)
 
 _FILE_NAME = re.compile(r"[\w./\\ -]{1,200}\.[A-Za-z]\w{0,7}")
 _WRITES_FILE = re.compile(r"to_\w+|dump|save(?!fig)\w*")

@@ -9,10 +9,10 @@ from textwrap import dedent
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.dag.cell_graph import CellEdge, CellGraph, CellNode
 from hexdag_lab.core.dag.cells import is_notebook, place
-from hexdag_lab.core.dag.code.dependencies import NameSource, depended_on, sources_of
 from hexdag_lab.core.dag.code.secrets import masked_code
 from hexdag_lab.core.evidence.file_check import MainScore
 from hexdag_lab.judge.plain_files.source.cells import CellStatement, PlainFile
+from hexdag_lab.judge.plain_files.source.waves.dependencies import NameSource, depended_on, sources_of
 
 from .blocks import CodeBlock, blocks_of
 from .titles import name_block

@@ -1,0 +1,3 @@
+"""The judge's tests have the fixtures, the hooks and the options of the workbench's."""
+
+from tests.conftest import *  # noqa: F403
