@@ -1124,6 +1124,17 @@ STORED_NAMES = {
     "worker.source:TextParam": "core.dag.code.proposed_text.parsing:TextParam",
     "worker.steps.scope:Suspend": "worker.steps.scope:AttemptSuspended",
     "worker:Outcome": "worker.execute:AttemptOutcome",
+    "cli.folder_lock": "judge.cli.folder_lock",
+    "cli.progress_line": "judge.cli.progress_line",
+    "cli.smaller": "judge.cli.smaller",
+    "core.dag.text_edits": "judge.file_changes.text_edits",
+    "core.dag.code.dependencies": "judge.plain_files.source.waves.dependencies",
+    "core.runs.model_arguments": "judge.built_in_agents.model_arguments",
+    "demo.project": "judge.cli.demo_project",
+    "demo.reviewers": "judge.cli.demo_reviewers",
+    "runtime.pools.dask.manager": "judge.plain_files.study.cluster_manager",
+    "views.model.without_gain": "judge.views.model.without_gain",
+    "views.render.model_errors": "judge.views.render.model_errors",
 }
 _FIRST_NAMES = {present: stored for stored, present in reversed(STORED_NAMES.items())}
 

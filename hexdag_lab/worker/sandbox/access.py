@@ -15,6 +15,7 @@ from importlib.util import spec_from_file_location
 from itertools import islice
 from pathlib import Path
 
+from hexdag_lab.core.dag.code.own_code import PACKAGE_FOLDERS
 from hexdag_lab.core.runs.sandbox import Sandbox
 from hexdag_lab.support.new_interpreter import PACKAGE, is_installation
 from hexdag_lab.worker.files.stamps import is_below
@@ -51,7 +52,7 @@ def _installation(search_path: tuple[str, ...]) -> tuple[str, ...]:
     """The paths of Python, its packages and the system. A prefix may be a project, so only its usual folders count."""
     packages = list(filter(is_installation, search_path))
     paths = [str(Path(prefix, name)) for prefix in _prefixes() for name in _OF_A_PREFIX]
-    paths += [*_SYSTEM.split(), *_CERTIFICATES.split(), sys.executable, *packages, str(PACKAGE)]
+    paths += [*_SYSTEM.split(), *_CERTIFICATES.split(), sys.executable, *packages, *PACKAGE_FOLDERS]
     for folder in packages:  # uv can install a package as links into its cache
         links = filter(Path.is_symlink, Path(folder).glob("*.dist-info/WHEEL"))
         paths += [str(link.resolve().parents[1]) for link in links]

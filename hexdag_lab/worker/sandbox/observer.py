@@ -21,8 +21,7 @@ from itertools import islice
 from types import FrameType
 from typing import Any, Literal
 
-from hexdag_lab.core.dag.code.own_code import is_library_file
-from hexdag_lab.support.new_interpreter import PACKAGE
+from hexdag_lab.core.dag.code.own_code import PACKAGE_FOLDERS, is_library_file
 from hexdag_lab.worker.files.audit_hook import database_file, package_of_frame
 from hexdag_lab.worker.files.stamps import is_below, is_ignored
 
@@ -38,6 +37,7 @@ MOST_REQUESTS = 1500  #: of one kind
 _WRITING = os.O_WRONLY | os.O_RDWR
 #: modules through which code asks, and which ask for nothing themselves
 _MESSENGERS = ("os", "collections", "_collections_abc", "posixpath", "genericpath", "pathlib", "glob", "contextlib")
+_OUR_FILES = tuple(os.path.join(folder, "") for folder in PACKAGE_FOLDERS)
 _LOADERS = ("importlib", "_frozen_importlib", "_frozen_importlib_external", "zipimport", "tokenize", "linecache")
 #: The variables of a session, a terminal, a toolchain or the network. Libraries read them as a matter of course.
 _ROUTINE_VARIABLE = re.compile(
@@ -114,7 +114,7 @@ def log_writes(log: RequestLog) -> None:
 def _asker(frame: FrameType | None) -> Asker:
     while frame is not None and (package_of_frame(frame) in _MESSENGERS or frame.f_code.co_filename == __file__):
         frame = frame.f_back
-    if frame is None or package_of_frame(frame) in _LOADERS or is_below(frame.f_code.co_filename, str(PACKAGE)):
+    if frame is None or package_of_frame(frame) in _LOADERS or frame.f_code.co_filename.startswith(_OUR_FILES):
         return "nobody"
     return "library" if is_library_file(frame.f_code.co_filename) else "code"
 

@@ -17,12 +17,11 @@ from pydantic import Field, FiniteFloat
 
 from hexdag_lab.core.base.safe_text import safe
 from hexdag_lab.core.base.wording import size
-from hexdag_lab.core.dag.code.own_code import is_library_file
+from hexdag_lab.core.dag.code.own_code import PACKAGE_FOLDERS, is_library_file
 from hexdag_lab.core.runs.early_stop import StopCause
 from hexdag_lab.core.runs.files import StampKind
 from hexdag_lab.core.runs.run import Failure
 from hexdag_lab.core.runs.sandbox import GB, Sandbox
-from hexdag_lab.support.new_interpreter import PACKAGE
 from hexdag_lab.worker.failures import FRAME, MAX_DETAIL, MAX_DETAILS, MAX_MESSAGE, MAX_TRACE
 
 from . import limits
@@ -130,7 +129,7 @@ def _trace_of_crash(dump: bytes, source: str) -> str:
     lines, frames = source.splitlines(), []
     digest = sha256(source.encode()).hexdigest()[:12]
     for file, number, function in reversed(_CRASHED_IN.findall(safe(dump[:MAX_TRACE].decode(errors="replace")))):
-        if not file.startswith((str(PACKAGE), "<string>")):
+        if not file.startswith((*PACKAGE_FOLDERS, "<string>")):
             frames.append(f'  File "{file}", line {number}, in {function}\n')
             if file.endswith(f" {digest}>") and 0 < int(number) <= len(lines):
                 frames.append(f"    {lines[int(number) - 1].strip()}\n")
