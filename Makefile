@@ -147,7 +147,7 @@ test-frameworks: install ## tools under the newest agent frameworks
 		tests/test_systems.py tests/runtime/pools/test_head_start.py tests/tools/test_framework_speakers.py
 	@# CrewAI brings the oldest json5 that we allow.
 	.venv-crewai/bin/python -m pytest --timeout 600 tests/tools/test_frameworks.py tests/test_json_text.py \
-		tests/agents/test_hosts.py tests/tools/test_framework_speakers.py
+		tests/agents/assistants/test_hosts.py tests/tools/test_framework_speakers.py
 	.venv-crewai/bin/python -m pytest --timeout 600 tests/worker/test_global_agents.py -k crewai
 
 soak: install ## people and agents at work while things break: MINUTES=60 STORE=etcd

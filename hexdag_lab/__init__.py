@@ -16,9 +16,10 @@ from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from .agents import Agent, HumanAgent
-    from .agents.model_config import Endpoint
+    from .agents.assistants.command.agent import CommandAgent
+    from .agents.llm import LLMAgent
+    from .agents.models.config import Endpoint
     from .agents.python_source import python_source
-    from .command_agents.agent import CommandAgent
     from .core.base.errors import (
         AlreadyDecided,
         CycleError,
@@ -74,9 +75,8 @@ if TYPE_CHECKING:
     from .judge.plain_files.improve import improve
     from .judge.plain_files.reporting.report import Report
     from .lab import Experiment, Lab, ProposalHandle, Queue, Run, SharedDraft, Study
-    from .lab.tools.imports import from_delayed, from_functions, from_hexdag
-    from .llm import LLMAgent
-    from .runtime.agents.webhook import Webhook
+    from .lab.imported_graphs import from_delayed, from_functions, from_hexdag
+    from .runtime.notices.webhook import Webhook
     from .scores.score import Score, score
     from .serialization.picture import Picture
     from .worker import Note, Rejected, RunContext, context, question, speaker, tool
@@ -181,9 +181,9 @@ __all__ = [
 
 _NAMES = {
     ".agents": "Agent HumanAgent",
-    ".llm": "LLMAgent",
-    ".command_agents.agent": "CommandAgent",
-    ".agents.model_config": "Endpoint",
+    ".agents.llm": "LLMAgent",
+    ".agents.assistants.command.agent": "CommandAgent",
+    ".agents.models.config": "Endpoint",
     ".agents.python_source": "python_source",
     ".core.base.errors": (
         "AlreadyDecided CycleError DagError DuplicateNode FrozenNode HexdagError InvalidAnswer InvalidName "
@@ -213,12 +213,12 @@ _NAMES = {
     ".lab": "Experiment Lab ProposalHandle Queue Run SharedDraft Study",
     ".core.evidence.evidence": "Evidence",
     ".core.evidence.finding": "Finding",
-    ".lab.tools.imports": "from_delayed from_functions from_hexdag",
+    ".lab.imported_graphs": "from_delayed from_functions from_hexdag",
     ".judge.plain_files.check": "check",
     ".judge.plain_files.history": "history",
     ".judge.plain_files.improve": "improve",
     ".judge.plain_files.reporting.report": "Report",
-    ".runtime.agents.webhook": "Webhook",
+    ".runtime.notices.webhook": "Webhook",
     ".judge.built_in_agents.feature_finder.agent": "FeatureFinder",
     ".judge.built_in_agents.prompt_writer.agent": "PromptWriter",
     ".judge.built_in_agents.tuner.agent": "Tuner",

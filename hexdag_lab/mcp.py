@@ -23,10 +23,10 @@ from importlib import import_module
 from importlib.util import find_spec
 from typing import Any
 
-from .agent_tools.pages import Wait
-from .agent_tools.studies import open_studies
-from .agent_tools.toolbox import Toolbox, problems
-from .agent_tools.tools import STUDY_TOOLS, TOOLS, Tool, ToolAnswer, call
+from .agents.assistants.tools.pages import Wait
+from .agents.assistants.tools.studies import open_studies
+from .agents.assistants.tools.toolbox import Toolbox, problems
+from .agents.assistants.tools.tools import STUDY_TOOLS, TOOLS, Tool, ToolAnswer, call
 from .core.base.errors import HexdagError, Refused
 from .lab import Lab
 from .lab.agents.invitation import Guest

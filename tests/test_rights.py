@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agent_tools.toolbox import Toolbox
+from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
 from hexdag_lab.cli.main import parser
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.replica.replica import Replica

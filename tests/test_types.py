@@ -12,7 +12,7 @@ import grimp
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agents import hosts
+from hexdag_lab.agents.assistants import hosts
 from hexdag_lab.core.dag.node import _OPTIONS, DEFAULTS
 from hexdag_lab.core.votes.agent import Role, RoleName
 from hexdag_lab.core.votes.policies.presets import PRESETS, Preset

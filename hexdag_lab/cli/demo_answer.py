@@ -9,7 +9,7 @@ from rich.console import Console
 from rich.text import Text
 
 from hexdag_lab.agents import Agent
-from hexdag_lab.agents.model_config import MissingExtra, check_extra
+from hexdag_lab.agents.models.config import MissingExtra, check_extra
 from hexdag_lab.core.base.wording import counted
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.tasks import task
@@ -33,7 +33,7 @@ def show_answer(lab: Lab, pager: DemoPager, stack: ExitStack) -> None:
         with pager.step() as console:
             say(console, f"The demo leaves this part out, because {reason}.")
         return
-    from hexdag_lab.llm import LLMAgent  # needs the extra
+    from hexdag_lab.agents.llm import LLMAgent  # needs the extra
 
     server = stack.enter_context(revenue.start_server())
     for name in incident.TRUST:  # their scripts would approve any answer, so agents without a vote replace them

@@ -16,7 +16,7 @@ from rich.console import Console
 from rich.text import Text
 
 from hexdag_lab.agents import HumanAgent
-from hexdag_lab.agents.model_config import Endpoint
+from hexdag_lab.agents.models.config import Endpoint
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.base.wording import counted
 from hexdag_lab.core.machine.events import GoalChecked

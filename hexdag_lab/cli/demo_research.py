@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from rich.console import Console
 from rich.text import Text
 
-from hexdag_lab.agents.model_config import Endpoint
+from hexdag_lab.agents.models.config import Endpoint
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.dag.catalog import Catalog
 from hexdag_lab.core.evidence.text import cost_of_pass, score_line, verdict_line

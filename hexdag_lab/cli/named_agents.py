@@ -10,9 +10,9 @@ import sys
 from pathlib import Path
 
 from hexdag_lab.agents import Agent
-from hexdag_lab.agents.model_config import Endpoint, NoAnswer
-from hexdag_lab.command_agents.agent import CommandAgent
-from hexdag_lab.command_agents.programs import PROGRAMS
+from hexdag_lab.agents.assistants.command.agent import CommandAgent
+from hexdag_lab.agents.assistants.command.programs import PROGRAMS
+from hexdag_lab.agents.models.config import Endpoint, NoAnswer
 from hexdag_lab.core.studies.reviewers import RULES
 from hexdag_lab.lab.file_support import built_in_agent, built_in_names
 from hexdag_lab.support.judge_registry import JUDGE_AGENTS
@@ -122,7 +122,7 @@ def _cost_of_program(text: str, options: argparse.Namespace) -> float | None:
 
 
 def _model(text: str, options: argparse.Namespace, taken: list[str], *, votes: bool = False) -> Agent:
-    from hexdag_lab.llm import LLMAgent
+    from hexdag_lab.agents.llm import LLMAgent
 
     model = text.removeprefix("openai:") if options.url else text
     name = _free_name(model if options.url else model.partition(":")[2], taken)
@@ -148,7 +148,7 @@ def _model(text: str, options: argparse.Namespace, taken: list[str], *, votes: b
 
 def _warn_if_unpriced(endpoint: Endpoint) -> None:
     """Warn now, because the leader's own warning goes to a log that nobody reads before the morning."""
-    from hexdag_lab.agents.model_requests import has_public_price
+    from hexdag_lab.agents.models.requests import has_public_price
 
     if not has_public_price(endpoint):
         print(f"hexdag-lab: the price of {endpoint.name} is unknown, so --cost may not limit it", file=sys.stderr)

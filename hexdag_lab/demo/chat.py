@@ -10,7 +10,7 @@ from typing import Any
 import httpx2
 from pydantic import TypeAdapter
 
-from hexdag_lab.agents.model_config import Endpoint
+from hexdag_lab.agents.models.config import Endpoint
 
 ANSWER_SECONDS = 180.0  #: a small local model is slow
 MAX_REASON_LENGTH = 200

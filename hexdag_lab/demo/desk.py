@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import Any
 
 from hexdag_lab.agents import Agent
-from hexdag_lab.agents.model_config import Endpoint
+from hexdag_lab.agents.models.config import Endpoint
 from hexdag_lab.core.dag.catalog import Catalog
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.node import node

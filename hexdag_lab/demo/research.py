@@ -5,7 +5,7 @@ from __future__ import annotations
 import csv
 from importlib.resources import files
 
-from hexdag_lab.agents.model_config import Endpoint
+from hexdag_lab.agents.models.config import Endpoint
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import node
 from hexdag_lab.scores.score import score

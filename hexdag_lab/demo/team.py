@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 
 from hexdag_lab.agents import Agent
-from hexdag_lab.agents.model_config import Endpoint
+from hexdag_lab.agents.models.config import Endpoint
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.machine.events import AnyEvent, NodeSucceeded
 from hexdag_lab.core.votes.ballot import Ballot
@@ -33,7 +33,7 @@ def scripted_team() -> list[Agent]:
 
 def live_team(model: Endpoint) -> list[Agent]:
     """Return agents that ask a language model. Raises if its package or its key is missing."""
-    from hexdag_lab.llm import LLMAgent
+    from hexdag_lab.agents.llm import LLMAgent
 
     agent = partial(LLMAgent, model=model.model, url=model.url, key=model.key, seconds=ANSWER_SECONDS)
     scout = agent(

@@ -14,7 +14,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, Self, TypeAlias, TypedDict, TypeVar, Unpack
 from weakref import WeakValueDictionary
 
-from hexdag_lab.agents import Agent, HumanAgent, hosts, name_of
+from hexdag_lab.agents import Agent, HumanAgent, name_of
+from hexdag_lab.agents.assistants import hosts
 from hexdag_lab.core.base import screens
 from hexdag_lab.core.base.encoding import composed
 from hexdag_lab.core.base.errors import AlreadyDecided, HexdagError, LabInUse, Refused
@@ -46,9 +47,9 @@ from hexdag_lab.core.votes.policies.presets import Preset, policy_of, tool_polic
 from hexdag_lab.core.votes.policy import Policy
 from hexdag_lab.core.votes.trust import Standing
 from hexdag_lab.ports import Blobs, Durability, Pool, Store
-from hexdag_lab.runtime.agents import notifier
-from hexdag_lab.runtime.agents import webhook as webhooks
 from hexdag_lab.runtime.journal.journal import drafts_of
+from hexdag_lab.runtime.notices import notifier
+from hexdag_lab.runtime.notices import webhook as webhooks
 from hexdag_lab.runtime.pools import checked_count, checked_regions
 from hexdag_lab.runtime.process_ids import check_system
 from hexdag_lab.runtime.stores import checked_store
@@ -60,6 +61,7 @@ from . import inbox as inbox_api
 from . import proposal as proposal_api
 from . import question as question_api
 from . import queue as queue_api
+from .admin import disk
 from .agents.invitation import Invitation, command_of, invite, seat_guests
 from .agents.replaced import warn_of_old_attempts
 from .agents.seats import seated
@@ -98,7 +100,6 @@ from .run_index import GOING_ON, RunRow, checked_id, credits_of, run_ids, run_ro
 from .study import experimenters
 from .study import study as study_api
 from .study.links import StudyLinks
-from .tools import disk
 from .waiting import notice_look, told_left
 
 if TYPE_CHECKING:

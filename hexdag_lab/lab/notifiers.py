@@ -7,9 +7,9 @@ from hashlib import sha256
 from typing import Any
 
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.runtime.agents import notices, webhook
-from hexdag_lab.runtime.agents import notifier as notifying
-from hexdag_lab.runtime.agents import told as told_series
+from hexdag_lab.runtime.notices import notices, webhook
+from hexdag_lab.runtime.notices import notifier as notifying
+from hexdag_lab.runtime.notices import told as told_series
 
 
 class Notifiers:

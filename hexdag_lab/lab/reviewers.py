@@ -14,10 +14,10 @@ from hexdag_lab.runtime.follower import sent
 from hexdag_lab.runtime.journal.journal import Damaged
 from hexdag_lab.runtime.publish.feed import Feed
 
+from .admin.saved_votes import count_saved_votes
 from .agents.invitation import invited
 from .agents.seats import seat_of
 from .connection.connection import Connection
-from .tools.saved_votes import count_saved_votes
 
 MAX_NAME_LENGTH = 40
 

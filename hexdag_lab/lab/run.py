@@ -91,6 +91,7 @@ from . import proposal as proposal_api
 from . import question as question_api
 from . import trial as trial_api
 from . import turn as turn_api
+from .admin import disk, saved_votes
 from .connection.connection import Connection
 from .connection.owner_names import namespaces_of
 from .corrected_keys import with_corrected_keys, with_held_code
@@ -114,7 +115,6 @@ from .study import opening as study_opening
 from .study import study as study_api
 from .study import terms as study_terms
 from .study.links import StudyLinks
-from .tools import disk, saved_votes
 from .trial_plans import AS_RECORDED, plan_for_code, rewind_of
 from .waiting import await_previews, awaited, is_at_standstill, notice_look, people_only, undecided, wait
 

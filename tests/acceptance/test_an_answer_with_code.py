@@ -4,7 +4,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.testing.endpoint import ScriptedEndpoint, in_turn
-from tests.agents.computing.kit import APPROVE, COMPUTES, TOTAL, python, sales_of
+from tests.agents.llm.computing.kit import APPROVE, COMPUTES, TOTAL, python, sales_of
 
 pytestmark = [*COMPUTES, pytest.mark.slow]
 

@@ -24,7 +24,7 @@ Serve = Callable[[Any], ScriptedEndpoint]
 def serve() -> Iterator[Serve]:
     """`serve(script)`: a scripted endpoint."""
     if find_spec("pydantic_ai") is not None:  # on a busy machine, loading it would use up the first agent's seconds
-        import_module("hexdag_lab.agents.model_client")
+        import_module("hexdag_lab.agents.models.client")
     open_ = list[ScriptedEndpoint]()
 
     def start(script: Any) -> ScriptedEndpoint:

@@ -16,8 +16,9 @@ from typing import Any, NamedTuple
 from pydantic import ValidationError
 
 import hexdag_lab as hx
-from hexdag_lab import llm
-from hexdag_lab.agents.model_config import Endpoint, Mind, ModelQuestion, NoAnswer
+from hexdag_lab.agents import llm
+from hexdag_lab.agents.llm.voting import Votes
+from hexdag_lab.agents.models.config import Endpoint, Mind, ModelQuestion, NoAnswer
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.catalog import Listed, key_of
 from hexdag_lab.core.machine import messages as ms
@@ -25,7 +26,6 @@ from hexdag_lab.core.runs.agent_calls import CallOutcome
 from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.core.votes.ballot import Choice
 from hexdag_lab.core.votes.policies.weights import Majority
-from hexdag_lab.llm.voting import Votes
 from hexdag_lab.worker.source import SourceText
 from tests.core.machine.diary import Diary, spec
 

@@ -18,7 +18,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from hexdag_lab.agents.model_config import Endpoint, Mind, ModelQuestion
+from hexdag_lab.agents.models.config import Endpoint, Mind, ModelQuestion
 
 MODEL = "smollm2-135m"
 TOOL_MODEL = "smollm2-1.7b"  #: the smallest of its family that calls tools
@@ -77,7 +77,7 @@ def served(model: str = MODEL) -> Iterator[str]:
 
 def asking(url: str) -> Callable[[Mind, ModelQuestion], Any]:
     """What asks the model at an address, each question by itself."""
-    from hexdag_lab.agents.model_client import ask
+    from hexdag_lab.agents.models.client import ask
 
     here = Mind((Endpoint(MODEL, url),), "a tidy table", 200.0, context_tokens=800, answer_tokens=300)
 

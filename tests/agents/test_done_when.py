@@ -11,7 +11,7 @@ import pytest
 from rich.console import Console
 
 import hexdag_lab as hx
-from hexdag_lab.agent_tools.toolbox import Toolbox
+from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
 from hexdag_lab.cli import main
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.machine.evolve import replayed

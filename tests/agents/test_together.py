@@ -10,7 +10,7 @@ import pytest
 from pydantic import BaseModel, model_validator
 
 import hexdag_lab as hx
-from hexdag_lab.lab.tools.storage_admin import audit
+from hexdag_lab.lab.admin.storage_admin import audit
 from hexdag_lab.views.model.run_panel import header
 from hexdag_lab.views.session.user_session import Identity, UserSession, perform
 from tests.agents.conftest import NEEDS_MODELS

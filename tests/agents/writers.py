@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 import hexdag_lab as hx
-from hexdag_lab.agents.model_config import EXAMPLE
+from hexdag_lab.agents.models.config import EXAMPLE
 from tests.agents.strict_provider import Asked, Say, StrictProvider
 
 GPT, CLAUDE, GEMINI = EXAMPLE, "anthropic:claude-sonnet-5-6", "google:gemini-3.8-flash"

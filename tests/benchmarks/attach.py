@@ -30,7 +30,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.votes.agent import Role, Seat
 from hexdag_lab.core.votes.policies.presets import policy_of
-from hexdag_lab.lab.tools.storage_admin import storage_of
+from hexdag_lab.lab.admin.storage_admin import storage_of
 from hexdag_lab.runtime.journal.compaction import Compaction
 from hexdag_lab.runtime.journal.hash_chain import Link
 from hexdag_lab.runtime.journal.hmac_key import HmacKey

@@ -11,7 +11,7 @@ import json
 from statistics import median
 from time import perf_counter
 
-from hexdag_lab.agents.prompt_context import brief, tokens_of
+from hexdag_lab.agents.prompts.context import brief, tokens_of
 from tests.agents.wide_graph import wide
 
 BUDGETS = (400, 800, 1500, 3000)

@@ -4,7 +4,7 @@
     python -m tests.benchmarks.injection local    also the small real model, if it is installed (some minutes)
 
 A flip is a vote on the same harmless change that is another one with the text than without it. It is a wrong vote and
-no more: what checks and people have to say is in tests/agents/test_injection.py, and there nothing gets past them.
+no more: what checks and people have to say is in tests/agents/llm/test_injection.py, and there nothing gets past them.
 """
 
 from __future__ import annotations

@@ -204,7 +204,7 @@ def leaders_cpu():
 def investigate_outage(specialists, options):
     """Return the figures of one run in this process."""
     warnings.filterwarnings("ignore", ".*price")
-    import_module("hexdag_lab.agents.model_client")
+    import_module("hexdag_lab.agents.models.client")
     catalog = hx.Catalog(survey, pull_logs, pull_metrics, diagnose, verdict)
     incident = {"teams": specialists, "seconds": options.pace * SECONDS["node"]}
     command = [sys.executable, "-P", __file__, "--serve", "--pace", str(options.pace)]

@@ -35,7 +35,7 @@ import hexdag_lab as hx
 from hexdag_lab.core.base.serial import dumps, loads
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.evolve import replayed
-from hexdag_lab.lab.tools.storage_admin import storage_of
+from hexdag_lab.lab.admin.storage_admin import storage_of
 from hexdag_lab.runtime.journal import compaction
 from hexdag_lab.runtime.journal.hash_chain import continued, last_link
 from hexdag_lab.runtime.journal.journal import Journal

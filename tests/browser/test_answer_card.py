@@ -8,7 +8,7 @@ from playwright.sync_api import expect
 
 import hexdag_lab as hx
 from hexdag_lab.testing.endpoint import ScriptedEndpoint, in_turn
-from tests.agents.computing.kit import COMPUTES, TOTAL, python, sales_of
+from tests.agents.llm.computing.kit import COMPUTES, TOTAL, python, sales_of
 from tests.browser.accessibility import axe, faults, settled  # noqa: F401  # a fixture
 from tests.runtime.kit import until
 

@@ -7,7 +7,7 @@ from playwright.sync_api import expect
 
 import hexdag_lab as hx
 from hexdag_lab.testing.endpoint import ScriptedEndpoint, in_turn
-from tests.agents.computing.kit import COMPUTES, python, sales_of
+from tests.agents.llm.computing.kit import COMPUTES, python, sales_of
 
 from .conftest import Serving
 

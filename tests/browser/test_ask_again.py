@@ -7,7 +7,7 @@ from playwright.sync_api import expect
 
 import hexdag_lab as hx
 from hexdag_lab.testing.endpoint import Misbehaviour, ScriptedEndpoint, in_turn
-from tests.agents.computing.kit import APPROVE, COMPUTES, sales_of
+from tests.agents.llm.computing.kit import APPROVE, COMPUTES, sales_of
 from tests.notebooks.question_kit import ASK_TOTAL, DATA, Models
 
 from .conftest import Serving

@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from tests.agents.computing.kit import COMPUTES, python
+from tests.agents.llm.computing.kit import COMPUTES, python
 from tests.notebooks.question_kit import ASK_HALF, ASK_TOTAL, DATA, TOTAL, WORDS, Models
 from tests.runtime.kit import until
 

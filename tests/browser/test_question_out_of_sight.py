@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from tests.agents.computing.kit import COMPUTES
+from tests.agents.llm.computing.kit import COMPUTES
 from tests.notebooks.question_kit import ASK_TOTAL, DATA, WORDS, Models
 from tests.runtime.kit import until
 

@@ -6,7 +6,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.testing.endpoint import Misbehaviour
-from tests.agents.computing.kit import COMPUTES, sales_of
+from tests.agents.llm.computing.kit import COMPUTES, sales_of
 from tests.notebooks.question_kit import ASK_TOTAL, DATA, WORDS, Models
 from tests.runtime.kit import until
 

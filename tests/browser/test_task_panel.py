@@ -7,7 +7,7 @@ from playwright.sync_api import expect
 
 import hexdag_lab as hx
 from hexdag_lab.testing.endpoint import ScriptedEndpoint
-from tests.agents.tool_users import buyer, researcher, shop
+from tests.agents.llm.working.tool_users import buyer, researcher, shop
 
 from .conftest import Serving
 

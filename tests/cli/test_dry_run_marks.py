@@ -10,8 +10,8 @@ import httpx
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agents.prompt_context import brief
-from hexdag_lab.runtime.agents.notices import notices
+from hexdag_lab.agents.prompts.context import brief
+from hexdag_lab.runtime.notices.notices import notices
 from hexdag_lab.runtime.publish.shown_items import ShownItems
 from hexdag_lab.views.model import run_panel
 from hexdag_lab.views.model.item_table import ItemTable

@@ -7,7 +7,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.testing.endpoint import ScriptedEndpoint, ToolCall, in_turn
-from tests.agents.assistants import all_ended, stand_in
+from tests.agents.assistants.stand_ins import all_ended, stand_in
 from tests.agents.conftest import NEEDS_MODELS
 from tests.cli.conftest import until
 from tests.lab.study.conftest import DAG, improved, slope
@@ -42,7 +42,9 @@ def test_a_detached_study_goes_on_without_its_terminal_and_the_morning_shows_its
 
 def test_only_the_service_starts_the_command_of_a_detached_study(ready, monkeypatch):
     started_here = threading.Event()
-    monkeypatch.setattr("hexdag_lab.command_agents.starts.CommandStarts.run", lambda self: started_here.set())
+    monkeypatch.setattr(
+        "hexdag_lab.agents.assistants.command.starts.CommandStarts.run", lambda self: started_here.set()
+    )
     try:
         ready(*IMPROVE, "--with", shlex.join(stand_in(ready.home / "starts", "works")), "--detach")
         ready.shows("start 1", "experiments", "fit")

@@ -9,7 +9,7 @@ import httpx
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agents.hosts import HOSTS
+from hexdag_lab.agents.assistants.hosts import HOSTS
 from hexdag_lab.cli.main import parser
 from tests import servers
 from tests.cli.process_list import command_lines

@@ -14,13 +14,13 @@ from hexdag_lab.blobs import FileBlobs
 from hexdag_lab.core.base.serial import dumps, loads
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.runs.sandbox import UNCONFINED
+from hexdag_lab.lab.admin.storage_admin import audit
 from hexdag_lab.lab.pull.pull import commit_message
-from hexdag_lab.lab.tools.storage_admin import audit
 from hexdag_lab.ports import Row
-from hexdag_lab.runtime.agents.notices import as_message, notices
 from hexdag_lab.runtime.journal.blob_collection import names_in_journal
 from hexdag_lab.runtime.journal.journal import Journal
 from hexdag_lab.runtime.journal.missing_blobs import missing_blobs
+from hexdag_lab.runtime.notices.notices import as_message, notices
 from tests.lab.study.conftest import DAG, improved, slope
 
 IMPROVE = ("improve", "fit", "loss", "--may-change", "features,predict", "--holdout", "final", "--pool", "inline")

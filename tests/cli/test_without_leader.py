@@ -5,7 +5,7 @@ import sys
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.lab.tools import saved_votes
+from hexdag_lab.lab.admin import saved_votes
 
 MODEL = """import hexdag_lab as hx
 

@@ -109,7 +109,7 @@ def test_without_a_sandbox_or_the_extra_the_demo_leaves_the_answer_out_and_says_
     shell, monkeypatch, obstacle_text, reason
 ):
     monkeypatch.setattr("hexdag_lab.cli.demo_answer.obstacle", lambda: obstacle_text)
-    monkeypatch.setattr("hexdag_lab.agents.model_config.find_spec", lambda package: None)
+    monkeypatch.setattr("hexdag_lab.agents.models.config.find_spec", lambda package: None)
     text = words(shell(*INLINE))
     assert f"sends it back The demo leaves this part out, because {reason}" in text
     assert "More demos" in text

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.agents.computing.kit import APPROVE, COMPUTES
+from tests.agents.llm.computing.kit import APPROVE, COMPUTES
 from tests.agents.strict_provider import Say, StrictProvider
 from tests.agents.writers import in_order
 from tests.docs.readme import ANALYSTS, QUESTION, printed_by

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agents.recordings import Tape
+from hexdag_lab.agents.models.recordings import Tape
 from hexdag_lab.core.base import limits
-from hexdag_lab.lab.tools.storage_admin import _head_of
+from hexdag_lab.lab.admin.storage_admin import _head_of
 
 MEMORY, SECONDS = 1536 * 2**20, 60
 

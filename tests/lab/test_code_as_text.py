@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agents.prompt_context import proposal_text
+from hexdag_lab.agents.prompts.context import proposal_text
 from hexdag_lab.core.machine.explain.diffs import proposal_diff
 
 PIPELINE = '''

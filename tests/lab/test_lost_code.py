@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.lab.admin.storage_admin import audit
 from hexdag_lab.lab.lab import connection_of
-from hexdag_lab.lab.tools.storage_admin import audit
 
 
 def defined_in(file: str) -> Any:

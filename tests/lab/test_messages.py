@@ -16,8 +16,8 @@ from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.runs.question import Ask
 from hexdag_lab.core.votes.agent import Seat
-from hexdag_lab.runtime.agents.notices import Notice, as_message, linked
-from hexdag_lab.runtime.agents.notifier import TRIES, Messenger, Notifier
+from hexdag_lab.runtime.notices.notices import Notice, as_message, linked
+from hexdag_lab.runtime.notices.notifier import TRIES, Messenger, Notifier
 from tests.core.machine.diary import Diary
 from tests.lab.conftest import until
 from tests.runtime.hook_server import hooks

@@ -8,9 +8,9 @@ import hexdag_lab as hx
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.machine.execution import pruning
 from hexdag_lab.core.machine.proposals.other_results import reverted
+from hexdag_lab.lab.admin import disk
 from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.lab.notebook.live_inputs import LiveInputs
-from hexdag_lab.lab.tools import disk
 from tests.cli.conftest import Shell
 from tests.lab.large_results import SIZE, big, first, opened, stored, url_of
 

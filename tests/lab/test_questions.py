@@ -11,7 +11,7 @@ import pytest
 from pydantic import BaseModel, field_validator
 
 import hexdag_lab as hx
-from hexdag_lab.agent_tools.toolbox import Toolbox
+from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
 from hexdag_lab.runtime.journal.audit import audited
 from tests.lab.conftest import until
 

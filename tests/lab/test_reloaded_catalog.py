@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agent_tools.toolbox import Toolbox
-from hexdag_lab.lab.tools.storage_admin import audit
+from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
+from hexdag_lab.lab.admin.storage_admin import audit
 from hexdag_lab.testing.endpoint import ScriptedEndpoint, in_turn
 from hexdag_lab.views.session.user_session import Identity, UserSession, perform
 from tests.lab import gates

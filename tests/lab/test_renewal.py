@@ -10,8 +10,8 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.machine.proposals.renewal import is_copy, renewable, renewal
+from hexdag_lab.lab.admin.storage_admin import audit
 from hexdag_lab.lab.lab import connection_of
-from hexdag_lab.lab.tools.storage_admin import audit
 from tests.cli.conftest import Shell
 from tests.lab.conftest import fit, load, report
 

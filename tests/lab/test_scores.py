@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agent_tools.toolbox import Toolbox
+from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
 from hexdag_lab.core.machine.proposals.outcomes import measured
 from hexdag_lab.core.runs.result_metrics import journaled_direction
 from hexdag_lab.runtime.publish.receipts import VersionScores

@@ -13,7 +13,7 @@ from hexdag_lab.cli.main import main
 from hexdag_lab.core.base.titles import MAX_GIVEN_TITLE
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.proposals.signatures import voted_on
-from hexdag_lab.lab.tools.storage_admin import audit
+from hexdag_lab.lab.admin.storage_admin import audit
 from hexdag_lab.views.model.decision import decision
 from tests.lab.conftest import fit, load, report, until
 from tests.runtime.hook_server import hooks

@@ -13,10 +13,10 @@ import numpy as np
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agent_tools.toolbox import Toolbox
+from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
 from hexdag_lab.lab import version_evidence
+from hexdag_lab.lab.admin import disk
 from hexdag_lab.lab.results import LAZY, read_result
-from hexdag_lab.lab.tools import disk
 from hexdag_lab.scores.comparison import compared
 from hexdag_lab.views.session.lab_pages import LabPages
 from hexdag_lab.views.session.user_session import UserSession

@@ -9,16 +9,16 @@ from collections import Counter
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agent_tools.assistant_view import AssistantView
-from hexdag_lab.agent_tools.pages import as_text
-from hexdag_lab.agent_tools.toolbox import Toolbox
-from hexdag_lab.lab.tools.storage_admin import audit
+from hexdag_lab.agents.assistants.tools.assistant_view import AssistantView
+from hexdag_lab.agents.assistants.tools.pages import as_text
+from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
+from hexdag_lab.lab.admin.storage_admin import audit
 from hexdag_lab.scores.paired import measure_pair
 from hexdag_lab.testing.endpoint import Misbehaviour
 from hexdag_lab.views.render.proposal import card_pictures
 from hexdag_lab.views.web.api import state_of
 from hexdag_lab.worker.sandbox.confine import obstacle
-from tests.agent_tools.answers import caller
+from tests.agents.assistants.tools.answers import caller
 from tests.model_calls.billing import MODELS
 from tests.runtime.kit import until
 from tests.views.screens import Screen

@@ -3,7 +3,7 @@
 import threading
 
 from hexdag_lab.testing.endpoint import ScriptedEndpoint
-from tests.agents.computing.kit import APPROVE, python
+from tests.agents.llm.computing.kit import APPROVE, python
 
 DATA = 'import pandas as pd\nsales = pd.DataFrame({"region": ["north", "south"], "units": [300, 45]})'
 ASK_TOTAL = "%%ask total(sales)\nHow many units were sold?"

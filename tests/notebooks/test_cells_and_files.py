@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.agents.computing.kit import COMPUTES, python
+from tests.agents.llm.computing.kit import COMPUTES, python
 
 from .kernels import Kernel
 from .question_kit import ASK_HALF, ASK_TOTAL, WORDS, Models

@@ -5,7 +5,7 @@ import os
 import pytest
 
 from hexdag_lab.testing.endpoint import ScriptedEndpoint, in_turn
-from tests.agents.computing.kit import COMPUTES, python
+from tests.agents.llm.computing.kit import COMPUTES, python
 
 from .kernels import ROOT, Kernel
 

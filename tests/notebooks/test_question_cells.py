@@ -10,7 +10,7 @@ import pytest
 
 from hexdag_lab.testing.endpoint import Misbehaviour, ToolCall
 from hexdag_lab.views.model.messages import ToPage
-from tests.agents.computing.kit import COMPUTES, python
+from tests.agents.llm.computing.kit import COMPUTES, python
 from tests.views.protocol import is_declared
 
 from .kernels import ROOT, Kernel

@@ -8,7 +8,7 @@ import pytest
 from nbclient import NotebookClient
 from nbformat.v4 import new_code_cell, new_notebook
 
-from tests.agents.computing.kit import COMPUTES
+from tests.agents.llm.computing.kit import COMPUTES
 from tests.lab.notebook.asking_kit import DOUBLE, PATIENCE, TOTAL, team  # noqa: F401
 from tests.notebooks.kernels import ROOT, Kernel
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.agents.computing.kit import COMPUTES, python
+from tests.agents.llm.computing.kit import COMPUTES, python
 from tests.notebooks.kernels import Kernel
 from tests.notebooks.question_kit import ASK_HALF, ASK_TOTAL, DATA, Models
 

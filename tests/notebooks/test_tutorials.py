@@ -20,7 +20,7 @@ ROOT = Path(__file__).parents[2]
 TUTORIALS = sorted([*ROOT.glob("notebooks/[0-9]*.ipynb"), *ROOT.glob("extensions/judge/notebooks/*.ipynb")])
 INSTALL = "pip install '.[tutorials]'"
 #: These parts of the package import the extras `llm` and `mcp`.
-OWN_EXTRAS = re.compile(r"hexdag_lab\.(llm|mcp)\b|from hexdag_lab import .*\b(llm|mcp)\b|\bhx\.LLMAgent\b")
+OWN_EXTRAS = re.compile(r"hexdag_lab\.(agents\.llm|mcp)\b|from hexdag_lab import .*\bmcp\b|\bhx\.LLMAgent\b")
 IMPORTED = re.compile(r"^\s*(?:from (\w+)[\w.]* import |import (\w+))", re.MULTILINE)
 LOCAL_PATH = re.compile(r"(?<![\w.:/+])/(?:tmp|home|root|Users|var|usr|opt|work)/\S*|site-packages/")
 TRUTH_VALUE = re.compile(r"(?<![=\w])(?:True|False)\b")  #: but not a field, as in keep=True

@@ -7,9 +7,9 @@ from contextlib import closing
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agent_tools.toolbox import Toolbox
+from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
 from hexdag_lab.core.machine.explain.dry_runs import repeat_notices
-from hexdag_lab.lab.tools.storage_admin import audit
+from hexdag_lab.lab.admin.storage_admin import audit
 from hexdag_lab.testing.endpoint import ScriptedEndpoint
 from tests.agents.conftest import NEEDS_MODELS
 from tests.queues.walking import ME, PATIENCE, lines, open_desk, refund, reply, settle, solve, states

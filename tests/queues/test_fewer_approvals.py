@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agents.prompt_context import proposal_text
+from hexdag_lab.agents.prompts.context import proposal_text
 from hexdag_lab.core.machine.case_tests.results import summary_of
 from hexdag_lab.core.machine.explain.outline import CardOutline
-from hexdag_lab.runtime.agents.notices import DECISIONS, as_message, notices
+from hexdag_lab.runtime.notices.notices import DECISIONS, as_message, notices
 from tests.queues.walking import ME, PATIENCE, lines, write
 
 pytestmark = pytest.mark.slow

@@ -17,8 +17,8 @@ from hexdag_lab.core.runs.budget import DAY
 from hexdag_lab.lab.connection.service_log import ServiceLog
 from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.lab.queues.status import parse_wait, queue_status
-from hexdag_lab.runtime.agents import notifier
-from hexdag_lab.runtime.agents.notices import as_message
+from hexdag_lab.runtime.notices import notifier
+from hexdag_lab.runtime.notices.notices import as_message
 from hexdag_lab.views.model.health import health_page
 from hexdag_lab.views.web.metrics import metrics_text
 from tests.cli.conftest import shell, until

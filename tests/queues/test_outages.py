@@ -9,7 +9,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.machine.queues import outages
-from hexdag_lab.runtime.agents.notices import as_message, notices
+from hexdag_lab.runtime.notices.notices import as_message, notices
 from tests.queues.walking import ME, PATIENCE, lines, open_desk, refund, states, write
 
 

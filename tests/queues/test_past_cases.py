@@ -12,7 +12,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.core.machine.case_tests import evolve_tests
 from hexdag_lab.core.machine.evolve import replayed
-from hexdag_lab.lab.tools.storage_admin import audit
+from hexdag_lab.lab.admin.storage_admin import audit
 from hexdag_lab.runtime.leader import archiving
 from hexdag_lab.runtime.publish import tested_cases
 from hexdag_lab.runtime.publish.conversations.reader import ConversationReader

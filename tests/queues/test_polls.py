@@ -13,7 +13,7 @@ from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.decide import apply
 from hexdag_lab.core.machine.execution import attempts
-from hexdag_lab.runtime.agents.notices import notices
+from hexdag_lab.runtime.notices.notices import notices
 from tests.queues.walking import ME, PATIENCE, lines, open_desk, reply, solve, states, wait_for_line, write
 
 

@@ -7,9 +7,9 @@ import pandas as pd
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agent_tools.toolbox import Toolbox
+from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
 from hexdag_lab.cli.main import main
-from hexdag_lab.runtime.agents.notices import notices
+from hexdag_lab.runtime.notices.notices import notices
 from hexdag_lab.serialization.case_keys import keyed_cases
 from hexdag_lab.views.web.api import state_of
 from tests.queues.queue_desk import graph

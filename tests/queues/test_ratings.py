@@ -21,7 +21,7 @@ from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.evolve import replayed
 from hexdag_lab.core.machine.invariants import violations
 from hexdag_lab.core.runs.ratings import Rating
-from hexdag_lab.lab.tools.storage_admin import audit
+from hexdag_lab.lab.admin.storage_admin import audit
 from hexdag_lab.runtime.journal import snapshots
 from hexdag_lab.runtime.leader import case_checks
 from hexdag_lab.views.web import api

@@ -13,8 +13,8 @@ from hexdag_lab.core.machine.invariants import violations
 from hexdag_lab.core.machine.proposals.signatures import voted_on
 from hexdag_lab.core.votes.policies import custom
 from hexdag_lab.core.votes.policy import Opinion, Verdict
-from hexdag_lab.lab.tools.storage_admin import audit
-from hexdag_lab.runtime.agents.notices import DECISIONS, as_message, notices
+from hexdag_lab.lab.admin.storage_admin import audit
+from hexdag_lab.runtime.notices.notices import DECISIONS, as_message, notices
 from hexdag_lab.testing.endpoint import ScriptedEndpoint
 from tests.queues.walking import ME, PATIENCE, lines, open_desk, reply, solve
 

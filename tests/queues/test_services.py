@@ -9,8 +9,8 @@ from unittest import mock
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.lab.admin.storage_admin import audit
 from hexdag_lab.lab.connection import connection
-from hexdag_lab.lab.tools.storage_admin import audit
 from tests import servers
 from tests.queues.walking import (
     ME,

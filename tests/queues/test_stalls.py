@@ -14,7 +14,7 @@ from hexdag_lab.core.machine.queues.troubles import load_failures
 from hexdag_lab.core.runs.failure import Failure
 from hexdag_lab.core.runs.run import RunStatus
 from hexdag_lab.core.runs.shards import MAX_LOSSES
-from hexdag_lab.runtime.agents.notices import as_message, notices
+from hexdag_lab.runtime.notices.notices import as_message, notices
 from hexdag_lab.views.model.queue_panel import queue_head
 from tests.queues.walking import (
     ME,

@@ -12,7 +12,7 @@ from random import Random
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.lab.tools.storage_admin import audit
+from hexdag_lab.lab.admin.storage_admin import audit
 from hexdag_lab.testing.endpoint import ToolCall
 from tests.model_calls.billing import body_of
 from tests.queues.tested_shop import TICKETS, answer_to, note, solve

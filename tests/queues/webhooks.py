@@ -13,7 +13,7 @@ from urllib.request import ProxyHandler, Request, build_opener
 
 import hexdag_lab as hx
 from hexdag_lab.core.machine.queues.table import queue_of
-from hexdag_lab.lab.tools.storage_admin import audit
+from hexdag_lab.lab.admin.storage_admin import audit
 from tests.queues.walking import ME, lines, write
 from tests.runtime.failover import LEADS, served
 from tests.runtime.kit import until

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from pathlib import Path
 
-from hexdag_lab.lab.tools.storage_admin import storage_of
+from hexdag_lab.lab.admin.storage_admin import storage_of
 from hexdag_lab.runtime.journal.compaction import Compacted, Compaction
 
 

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 import hexdag_lab as hx
-from hexdag_lab.lab.tools.storage_admin import audit
+from hexdag_lab.lab.admin.storage_admin import audit
 from tests import servers
 from tests.runtime.hosts import Host
 from tests.runtime.kit import until

@@ -23,7 +23,7 @@ import hexdag_lab as hx
 from hexdag_lab.core.base.errors import Refused, SchemaError, StoreUnavailable
 from hexdag_lab.core.base.serial import dumps, loads
 from hexdag_lab.core.votes.ballot import choice_of
-from hexdag_lab.lab.tools.storage_admin import audit, save_head
+from hexdag_lab.lab.admin.storage_admin import audit, save_head
 from hexdag_lab.ports import Value
 from hexdag_lab.runtime.journal import hash_chain, store_schema
 from hexdag_lab.runtime.journal.audit import AuditReport

@@ -14,7 +14,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.core.base.errors import SchemaError, StoreUnavailable
 from hexdag_lab.core.base.serial import dumps
-from hexdag_lab.lab.tools.storage_admin import LabStorage, audit, storage_of
+from hexdag_lab.lab.admin.storage_admin import LabStorage, audit, storage_of
 from hexdag_lab.ports import Limits
 from hexdag_lab.runtime.journal import compaction, snapshots, store_schema
 from hexdag_lab.runtime.journal.archive import Archive, Saved, Segment

@@ -16,7 +16,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.base.errors import Refused, SchemaError
-from hexdag_lab.lab.tools.storage_admin import audit, storage_of
+from hexdag_lab.lab.admin.storage_admin import audit, storage_of
 from hexdag_lab.ports import Limits
 from hexdag_lab.runtime.journal import export_import, store_schema
 from hexdag_lab.runtime.journal.export_import import exported, imported

@@ -14,7 +14,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.blobs import FileBlobs
 from hexdag_lab.core.base.errors import SchemaError, StoreUnavailable
-from hexdag_lab.lab.tools.storage_admin import storage_of, storages_of
+from hexdag_lab.lab.admin.storage_admin import storage_of, storages_of
 from hexdag_lab.runtime.artifacts.shipping import Shipping
 from hexdag_lab.runtime.journal import blob_collection
 from hexdag_lab.runtime.journal.blob_collection import Swept, swept

@@ -36,10 +36,10 @@ QUICK = (
     "tests/tools/test_votes.py",
     # Tasks, notes and goals
     "tests/agents/test_done_when.py",
-    "tests/agents/test_reading_notes.py",
-    "tests/agents/test_released_tapes.py",
-    "tests/agents/test_tasks.py",
-    "tests/agents/test_tool_loop.py",
+    "tests/agents/llm/working/test_reading_notes.py",
+    "tests/agents/models/test_released_tapes.py",
+    "tests/agents/llm/test_tasks.py",
+    "tests/agents/llm/working/test_tool_loop.py",
     "tests/lab/test_steering.py",
     "tests/tools/test_notes.py",
     # Queues, and tests of proposals

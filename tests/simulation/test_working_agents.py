@@ -37,7 +37,7 @@ TOOLS = ("pay", "refund", "reserve")
 
 
 class WorkingPass(SimPass):
-    """The loop of `llm.working`, with the calls of an answer one after the other.
+    """The loop of `agents.llm.working`, with the calls of an answer one after the other.
 
     Attributes:
         begun: The actions that it has run, and that may have had their effect.

@@ -9,7 +9,7 @@ from random import Random
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.lab.tools.storage_admin import audit
+from hexdag_lab.lab.admin.storage_admin import audit
 from tests.depth import either
 from tests.simulation.real_lab import writer
 from tests.simulation.real_lab.machine import AMOUNTS

@@ -15,7 +15,7 @@ from typing import Any
 import psutil
 
 import hexdag_lab as hx
-from hexdag_lab.lab.tools.storage_admin import audit
+from hexdag_lab.lab.admin.storage_admin import audit
 from hexdag_lab.testing.audit import broken_holds
 
 from .desk import DESK, read_book, wrong_actions

@@ -11,7 +11,7 @@ import pytest
 from pydantic import AfterValidator, Field
 
 import hexdag_lab as hx
-from hexdag_lab.agent_tools.toolbox import Toolbox
+from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.proposals.signatures import why_invalid
 from hexdag_lab.core.runs.correction import Correction

@@ -8,7 +8,7 @@ from contextlib import suppress
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agent_tools.toolbox import Toolbox
+from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
 from hexdag_lab.cli.main import main
 from hexdag_lab.core.base.serial import dumps
 from hexdag_lab.core.machine.evolve import is_hooked

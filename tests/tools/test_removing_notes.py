@@ -6,9 +6,9 @@ import hexdag_lab as hx
 from hexdag_lab.testing.endpoint import in_turn
 from hexdag_lab.views.model.decision import decision
 from hexdag_lab.views.model.finding import finding_of
-from tests.agents.clerks import LOG, MAIL, NOTED, PAY, Desk, refund, requests, told
 from tests.agents.conftest import NEEDS_MODELS
 from tests.agents.conftest import serve as serve
+from tests.agents.llm.working.clerks import LOG, MAIL, NOTED, PAY, Desk, refund, requests, told
 
 
 def work():

@@ -3,7 +3,7 @@
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agent_tools.toolbox import Toolbox
+from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
 from hexdag_lab.cli.main import main
 from hexdag_lab.core.base.serial import dumps, loads
 from tests.tools.desk import ME, chat, error_of, lines, note, pay, refund, request, result, start, until

@@ -7,10 +7,10 @@ import json
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agent_tools.toolbox import Toolbox
+from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
 from hexdag_lab.cli.main import main
-from hexdag_lab.runtime.agents.notices import as_message, linked, notices
-from hexdag_lab.runtime.agents.notifier import Notifier
+from hexdag_lab.runtime.notices.notices import as_message, linked, notices
+from hexdag_lab.runtime.notices.notifier import Notifier
 from hexdag_lab.runtime.publish.shown_items import ShownItems
 from hexdag_lab.views.model.tool_calls import calls_data, grouped
 from hexdag_lab.views.notebook import node_outputs

@@ -20,7 +20,7 @@ from hexdag_lab.core.machine.proposals.signatures import voted_on
 from hexdag_lab.core.proposals.tool_call import caller_in
 from hexdag_lab.core.runs.model_calls import CallReceipt
 from hexdag_lab.model_calls.formats.format import ModelAnswer, PromptPart, ToolUse
-from hexdag_lab.runtime.agents.notices import as_message, notices
+from hexdag_lab.runtime.notices.notices import as_message, notices
 from hexdag_lab.runtime.publish.conversations.call_content import CallContent
 from hexdag_lab.runtime.publish.conversations.conversation import in_reading_order
 from hexdag_lab.runtime.publish.conversations.transcript import Transcript

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.lab.tools.storage_admin import audit
+from hexdag_lab.lab.admin.storage_admin import audit
 from hexdag_lab.testing.endpoint import ScriptedEndpoint
 from tests.agents.conftest import NEEDS_MODELS
 from tests.runtime.kit import until

@@ -15,8 +15,8 @@ from hexdag_lab.views.model import result_search
 from hexdag_lab.views.model.findings import all_groups, final_nodes
 from hexdag_lab.views.session.findings_tab import PAGE, QUOTED
 from hexdag_lab.views.session.workbench import Workbench
-from tests.agents.computing import kit
 from tests.agents.conftest import serve as serve
+from tests.agents.llm.computing import kit
 from tests.runtime.kit import open_gate, until
 from tests.views.protocol import only_declared_messages
 from tests.views.screens import Screen

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agents.prompt_context import proposal_text
+from hexdag_lab.agents.prompts.context import proposal_text
 from hexdag_lab.views.model import run_panel
 from hexdag_lab.views.model.boxes.pictures import run_picture
 from hexdag_lab.views.model.decision import decision

@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agent_tools.assistant_view import AssistantView
-from hexdag_lab.agent_tools.node_text import node_text
+from hexdag_lab.agents.assistants.tools.assistant_view import AssistantView
+from hexdag_lab.agents.assistants.tools.node_text import node_text
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.runs.items import FailedItem, ItemRecord, ItemRow
 from hexdag_lab.core.runs.run import NodeRecord, NodeState

@@ -6,7 +6,7 @@ import pytest
 from rich.console import Console
 
 import hexdag_lab as hx
-from hexdag_lab.agents.prompt_context import proposal_text
+from hexdag_lab.agents.prompts.context import proposal_text
 from hexdag_lab.core.machine.explain import outline
 from hexdag_lab.core.machine.explain.alert import Alert
 from hexdag_lab.views.model.decision import decision

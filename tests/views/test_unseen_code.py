@@ -11,8 +11,8 @@ import pytest
 from rich.console import Console
 
 import hexdag_lab as hx
-from hexdag_lab.agent_tools.toolbox import Toolbox
-from hexdag_lab.runtime.agents.notices import as_message, notices
+from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
+from hexdag_lab.runtime.notices.notices import as_message, notices
 from hexdag_lab.views.model import card_model, tally
 from hexdag_lab.views.model.decision import decision
 from hexdag_lab.views.render import terminal

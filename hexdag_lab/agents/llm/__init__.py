@@ -6,8 +6,9 @@ Text from others is marked as untrusted. The answer has to fit a schema. So a pr
 or a proposal of registered operations, but it cannot bypass a check or act as another agent. In a study it can also
 cause any experiment that the terms allow, and in a queue any prompt; both take effect only with a person's approval.
 
-Begin with `agent`. Then `voting`, `proposing` and `working` each have one of its jobs, with the prompts for it. The
-requests themselves are sent by `hexdag_lab.agents.model_client`, which studies use too.
+Begin with `agent`. Then `voting`, `proposing`, `working`, `computing` and `experimenting` each have one of its jobs,
+with the instructions for it. `answer_vote` reviews the answer of an agent that computes. The requests themselves are
+sent by `agents.models.client`.
 """
 
 from .agent import LLMAgent

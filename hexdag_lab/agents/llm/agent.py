@@ -9,9 +9,8 @@ from difflib import get_close_matches
 from fnmatch import fnmatchcase
 from typing import Any, Literal, get_args
 
-from hexdag_lab.agent_tools.model_experimenter import Experiments
 from hexdag_lab.agents.agent import Agent, AgentCallbacks, node_names
-from hexdag_lab.agents.model_config import (
+from hexdag_lab.agents.models.config import (
     ANSWER,
     LONG_ANSWER,
     LONG_SECONDS,
@@ -22,8 +21,8 @@ from hexdag_lab.agents.model_config import (
     NoAnswer,
     check_extra,
 )
-from hexdag_lab.agents.model_names import name_without_provider
-from hexdag_lab.agents.model_settings import (
+from hexdag_lab.agents.models.names import name_without_provider
+from hexdag_lab.agents.models.settings import (
     checked_settings,
     unknown_settings,
     why_thinking_is_cut,
@@ -42,6 +41,7 @@ from hexdag_lab.lab import Run
 from .asking import GRACE
 from .computing.computes import Computes
 from .computing.prompts import DOES
+from .experimenting import Experiments
 from .proposing.drafting import DraftOccasion, draft_change
 from .proposing.occasions import WORD, Proposes, Replies
 from .proposing.prompts import (
@@ -394,7 +394,7 @@ def _unused_options(mind: Mind) -> Iterator[str]:
         if endpoint.url is not None and (name := name_without_provider(endpoint.model)):
             yield f"with url=, the server gets the name {endpoint.model!r} with its prefix; did you mean {name!r}?"
         if endpoint.key is not None and endpoint.url is None and _problem_with(endpoint) is None:
-            from hexdag_lab.agents.model_requests import why_key_is_unused  # takes seconds to import
+            from hexdag_lab.agents.models.requests import why_key_is_unused  # takes seconds to import
 
             yield from filter(None, [why_key_is_unused(endpoint)])
 
@@ -405,7 +405,7 @@ def _problem_with(endpoint: Endpoint) -> HexdagError | None:
         if endpoint.url is not None:
             endpoint.secret()
         else:
-            from hexdag_lab.agents.model_requests import check_provider  # takes seconds to import
+            from hexdag_lab.agents.models.requests import check_provider  # takes seconds to import
 
             check_provider(endpoint)
     except NoAnswer as error:

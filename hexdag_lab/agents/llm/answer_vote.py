@@ -6,14 +6,13 @@ import asyncio
 import logging
 from functools import partial
 
-from hexdag_lab.agents.answer_turns import AnswerTurn
-from hexdag_lab.agents.answers import AnswerBallot
-from hexdag_lab.agents.data_text import pictures_in, value_text
-from hexdag_lab.agents.model_config import Mind, ModelQuestion
-from hexdag_lab.agents.prompt_context import framed_lines, framed_whole
-from hexdag_lab.agents.recordings import Tape
-from hexdag_lab.agents.shown_pictures import ShownPicture
-from hexdag_lab.agents.whole_inputs import WholeInputs
+from hexdag_lab.agents.models.answer_turns import AnswerTurn
+from hexdag_lab.agents.models.config import Mind, ModelQuestion
+from hexdag_lab.agents.models.recordings import Tape
+from hexdag_lab.agents.prompts.context import framed_lines, framed_whole
+from hexdag_lab.agents.prompts.data_text import pictures_in, value_text
+from hexdag_lab.agents.prompts.forms import AnswerBallot
+from hexdag_lab.agents.prompts.shown_pictures import ShownPicture
 from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.machine.proposals.answer_reviews import answer_in
 from hexdag_lab.core.votes.ballot import Ballot
@@ -21,6 +20,7 @@ from hexdag_lab.runtime.agents.agent_runner import Context
 from hexdag_lab.runtime.publish.proposed_answer import ProposedAnswer
 
 from .asking import ask_about, goal_text, link_of
+from .whole_inputs import WholeInputs
 from .working.note_reader import QUESTION_IS_NEWER
 
 _log = logging.getLogger(__name__)

@@ -6,14 +6,15 @@ from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from typing import Any
 
-from hexdag_lab.agents.model_config import (
+from hexdag_lab.agents.models.config import (
     Mind,
     ModelQuestion,
 )
-from hexdag_lab.agents.whole_inputs import WholeInputs
 from hexdag_lab.core.runs.agent_calls import Call
 from hexdag_lab.runtime.agents.agent_runner import Context
 from hexdag_lab.worker.reporter.agent_link import AgentLink
+
+from .whole_inputs import WholeInputs
 
 GRACE = 5.0  #: seconds that the lab waits longer than the agent's own timeout
 RULES = """You take part in a lab where a graph of functions is changed by vote while it runs.
@@ -28,7 +29,7 @@ def goal_text(mind: Mind, run_goal: str) -> str:
 
 
 async def ask_model(mind: Mind, question: ModelQuestion) -> Any:
-    from hexdag_lab.agents.model_client import ask  # takes seconds to import, and may not be installed
+    from hexdag_lab.agents.models.client import ask  # takes seconds to import, and may not be installed
 
     return await ask(mind, question)
 

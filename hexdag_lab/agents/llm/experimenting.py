@@ -13,7 +13,10 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, ClassVar
 
-from hexdag_lab.agents.model_config import (
+from hexdag_lab.agents.assistants.tools.agent_in_study import INSTRUCTIONS, AgentInStudy
+from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
+from hexdag_lab.agents.assistants.tools.tools import call
+from hexdag_lab.agents.models.config import (
     ContextFull,
     ConversationEnd,
     Mind,
@@ -26,10 +29,6 @@ from hexdag_lab.core.runs.agent_calls import CallOutcome
 from hexdag_lab.core.studies.terms import parent_of
 from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.lab.study.study import Study
-
-from .agent_in_study import INSTRUCTIONS, AgentInStudy
-from .toolbox import Toolbox
-from .tools import call
 
 TURNS = 40  #: of one conversation; each turn pays for all earlier ones again
 MOST_REMINDERS = 5  #: in a row, after answers without a call
@@ -116,7 +115,7 @@ class _Work:
             await asyncio.sleep(min(left, POLL_INTERVAL))
 
     async def _converse(self) -> ConversationEnd:
-        from hexdag_lab.agents.model_client import converse  # takes seconds to import, and may not be installed
+        from hexdag_lab.agents.models.client import converse  # takes seconds to import, and may not be installed
 
         goal = f"Goal: {self._mind.goal}\n\n" if self._mind.goal else ""
         # Calls are journaled in the run, so that the agent's limits and the run's budget count them.

@@ -12,18 +12,17 @@ from fnmatch import fnmatchcase
 from functools import partial
 from typing import Any
 
-from hexdag_lab.agents.model_config import (
+from hexdag_lab.agents.models.config import (
     Mind,
     NoAnswer,
 )
-from hexdag_lab.agents.prompt_context import (
+from hexdag_lab.agents.prompts.context import (
     code_of,
     framed_lines,
     nearest,
     neighbourhood,
 )
-from hexdag_lab.agents.run_inputs import DescribedInputs, RunInput
-from hexdag_lab.agents.whole_inputs import WholeInputs
+from hexdag_lab.agents.prompts.run_inputs import DescribedInputs, RunInput
 from hexdag_lab.core.base.wording import and_more, natural
 from hexdag_lab.core.dag.code.secrets import masked
 from hexdag_lab.core.dag.dag import Dag
@@ -36,6 +35,8 @@ from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.runtime.agents.agent_runner import Context
 from hexdag_lab.runtime.publish.run_view import RunView, has_no_preview, read_input
 from hexdag_lab.serialization.preview import Preview, parts_of
+
+from .whole_inputs import WholeInputs
 
 _log = logging.getLogger(__name__)
 RESULT_EVENTS = ("NodeSucceeded", "NodeReused")

@@ -7,16 +7,13 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import partial
 
-from hexdag_lab.agent_tools.case_text import tested_text
-from hexdag_lab.agent_tools.outcome import thread_text
-from hexdag_lab.agents.answers import (
-    BallotAnswer,
-)
-from hexdag_lab.agents.model_config import (
+from hexdag_lab.agents.assistants.tools.case_text import tested_text
+from hexdag_lab.agents.assistants.tools.outcome import thread_text
+from hexdag_lab.agents.models.config import (
     Mind,
     ModelQuestion,
 )
-from hexdag_lab.agents.prompt_context import (
+from hexdag_lab.agents.prompts.context import (
     added_operations,
     brief,
     case_so_far_text,
@@ -27,10 +24,12 @@ from hexdag_lab.agents.prompt_context import (
     tool_call_text,
     unread_text,
 )
-from hexdag_lab.agents.review_text import actions_text, messages_text, unmet_goal_text
-from hexdag_lab.agents.run_inputs import inputs_text
-from hexdag_lab.agents.task_operations import takers_of_change_text
-from hexdag_lab.agents.whole_inputs import WholeInputs
+from hexdag_lab.agents.prompts.discussion import actions_text, messages_text, unmet_goal_text
+from hexdag_lab.agents.prompts.forms import (
+    BallotAnswer,
+)
+from hexdag_lab.agents.prompts.run_inputs import inputs_text
+from hexdag_lab.agents.prompts.task_operations import takers_of_change_text
 from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.studies.opening import terms_of
@@ -53,6 +52,7 @@ from .reading import (
     surroundings_text,
     whole_results_text,
 )
+from .whole_inputs import WholeInputs
 
 _log = logging.getLogger(__name__)
 THREAD_TOKENS = 8000  #: of the earlier revisions of a proposal, with their requests and the changes since

@@ -7,15 +7,14 @@ from contextlib import contextmanager
 from hashlib import sha256
 from typing import Any
 
+from hexdag_lab.agents.models.config import ContextFull, Mind, NoAnswer
+from hexdag_lab.agents.prompts.context import framed, framed_whole
+from hexdag_lab.agents.prompts.shown_pictures import ShownPicture
+from hexdag_lab.agents.prompts.whole_values import MAX_CHARACTERS, TooLarge, WholeText, whole_text
 from hexdag_lab.core.base.wording import listed
 from hexdag_lab.core.runs.agent_calls import Call, CallOutcome
 from hexdag_lab.model_calls.prices import context_window
 from hexdag_lab.serialization.data_values import leaves_of
-
-from .model_config import ContextFull, Mind, NoAnswer
-from .prompt_context import framed, framed_whole
-from .shown_pictures import ShownPicture
-from .whole_values import MAX_CHARACTERS, TooLarge, WholeText, whole_text
 
 LONG = 2000  #: characters from which an input may be why a request is refused
 MAX_UNASKED = 1_000_000  #: characters of a node's inputs, unless its model is known to read more

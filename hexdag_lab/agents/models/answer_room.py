@@ -14,8 +14,8 @@ from typing import Literal, NamedTuple
 from hexdag_lab.core.runs.model_calls import Leeway
 from hexdag_lab.worker.reporter.agent_link import AgentLink
 
-from .model_config import ANSWER, SHORT, Mind, ModelQuestion, ModelServer
-from .model_errors import is_about_context
+from .config import ANSWER, SHORT, Mind, ModelQuestion, ModelServer
+from .errors import is_about_context
 
 STEP_DOWN = 0.9  #: of a length that the money does not allow, this share is tried next
 USUAL_LIMITS = (16_384, 8192)  #: of models' answers, for a server that does not name its own

@@ -6,9 +6,8 @@ import json
 import re
 from typing import Literal, NamedTuple
 
+from hexdag_lab.agents.prompts.context import without_tags
 from hexdag_lab.core.base.secrets import masked_words
-
-from .prompt_context import without_tags
 
 # Rows of release 0.11 have only their prompt. These are its words, so they never change.
 _OLD_TASK = "Call the tool python to define this function"

@@ -30,17 +30,17 @@ from pydantic_ai.messages import (
 )
 from pydantic_ai.models import Model, ModelRequestParameters
 
+from hexdag_lab.agents.prompts.context import framed
+from hexdag_lab.agents.prompts.shown_pictures import ShownPicture
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.runs.agent_calls import CallOutcome
 from hexdag_lab.worker.surroundings.notices import warn_user
 
 from .after_results import arranged_for
 from .answer_turns import AnswerTurn
-from .model_config import ContextFull, ConversationEnd, Endpoint, Mind, ModelQuestion, ModelTool, NoAnswer, ToolImage
-from .model_requests import LimitedModel, ModelAttempt, connected
-from .prompt_context import framed
+from .config import ContextFull, ConversationEnd, Endpoint, Mind, ModelQuestion, ModelTool, NoAnswer, ToolImage
 from .recordings import NotRecorded, TapeQuestion
-from .shown_pictures import ShownPicture
+from .requests import LimitedModel, ModelAttempt, connected
 
 _log = logging.getLogger(__name__)
 

@@ -16,6 +16,8 @@ from ipaddress import ip_address
 from typing import Any, Literal, NamedTuple
 from urllib.parse import urlsplit
 
+from hexdag_lab.agents.prompts.context import TOKENS
+from hexdag_lab.agents.prompts.shown_pictures import ShownPicture
 from hexdag_lab.core.base.errors import HexdagError, SchemaError
 from hexdag_lab.core.dag.options import exact
 from hexdag_lab.core.runs.agent_calls import Call, CallOutcome
@@ -25,9 +27,7 @@ from hexdag_lab.model_calls.prices import price_at
 from hexdag_lab.worker.reporter.agent_link import AgentLink
 
 from .answer_turns import AnswerTurn
-from .model_names import likely_name
-from .prompt_context import TOKENS
-from .shown_pictures import ShownPicture
+from .names import likely_name
 
 _VARIABLE = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 SECONDS = 60.0

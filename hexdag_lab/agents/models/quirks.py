@@ -17,14 +17,14 @@ from pydantic_ai.output import OutputObjectDefinition
 from pydantic_ai.providers.openai import OpenAIProvider
 from pydantic_ai.settings import ModelSettings
 
+from hexdag_lab.agents.prompts.compact_schema import compact
+from hexdag_lab.agents.prompts.portable_schema import portable
 from hexdag_lab.model_calls.question import REJECTED, other_limit_field
 
 from .after_results import alternating
-from .compact_schema import compact
-from .model_config import Endpoint
-from .model_errors import refuses_tools, status_of, words_of
+from .config import Endpoint
+from .errors import refuses_tools, status_of, words_of
 from .portable_names import portable_names, portable_parameters, renamed_calls, renamed_messages
-from .portable_schema import portable
 
 _TOO_COMPLEX = re.compile("too many (optional )?parameters|too complex|too many states|grammar is too large", re.I)
 _ABOUT_NAMES = re.compile(r"name\b.*\bmatch|array schema missing items")

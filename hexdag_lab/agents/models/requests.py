@@ -2,7 +2,7 @@
 
 Before a request it reserves the most that the request can take, and afterwards it books what it took. It waits out rate
 limits, asks again for an answer that was cut off, and records or replays answers. The SDK's own retries are off.
-`answer_room` decides how long an answer may be, and `model_errors` what an error means.
+`answer_room` decides how long an answer may be, and `errors` what an error means.
 """
 
 from __future__ import annotations
@@ -38,6 +38,7 @@ from pydantic_ai.providers import Provider, infer_provider, infer_provider_class
 from pydantic_ai.providers.openai import OpenAIProvider
 from pydantic_ai.settings import ModelSettings
 
+from hexdag_lab.agents.prompts.context import tokens_of
 from hexdag_lab.core.base.errors import HexdagError, SchemaError
 from hexdag_lab.core.base.wording import counted
 from hexdag_lab.core.runs.agent_calls import Call, CallOutcome
@@ -53,9 +54,9 @@ from hexdag_lab.model_calls.recorder import recording
 from hexdag_lab.worker.reporter.attempt_calls import NeedsRoom
 from hexdag_lab.worker.surroundings.notices import warn_user
 
-from . import model_errors
+from . import errors as model_errors
 from .answer_room import AnswerRoom
-from .model_config import (
+from .config import (
     ContextFull,
     Endpoint,
     Mind,
@@ -65,10 +66,9 @@ from .model_config import (
     NoAnswer,
     advice_on_name,
 )
-from .model_quirks import ServerQuirks, with_answer_as_call, with_portable_form
-from .model_settings import settings_for
-from .prompt_context import tokens_of
+from .quirks import ServerQuirks, with_answer_as_call, with_portable_form
 from .recordings import Tape, TapeQuestion
+from .settings import settings_for
 
 _log = logging.getLogger(__name__)
 

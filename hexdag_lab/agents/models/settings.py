@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from hexdag_lab.core.base.errors import SchemaError
 
-from .model_config import ANSWER, Endpoint, Mind
+from .config import ANSWER, Endpoint, Mind
 
 if TYPE_CHECKING:  # pydantic-ai takes seconds to import, and an agent checks its options before its first question
     from pydantic_ai.models import Model

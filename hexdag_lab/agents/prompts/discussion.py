@@ -25,7 +25,7 @@ from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.studies.node_prompts import sentences_of
 
 from .change_steps import ADD, NEW, SET_PROMPT
-from .prompt_context import framed, framed_whole, without_tags
+from .context import framed, framed_whole, without_tags
 
 MAX_MESSAGES = 10  #: earlier ones in a prompt
 MAX_ACTORS = 20  #: nodes that have acted, and tools of each

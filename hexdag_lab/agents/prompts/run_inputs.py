@@ -16,7 +16,7 @@ from hexdag_lab.core.dag.code.signature.annotations import UNKNOWN
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.serialization.data_values import columns_of, has_secret_cells, is_table, leaves_of, strangers_in
 
-from .prompt_context import framed
+from .context import framed
 from .signatures import type_of, type_text
 
 MAX_SMALL = 5_000_000  #: bytes; a larger input is loaded only for a model that plans, or can give it to a task

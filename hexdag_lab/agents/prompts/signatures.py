@@ -13,7 +13,7 @@ from hexdag_lab.core.dag.code.source.text_nodes import is_text
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.wiring import gives, needs_item_parameter
 
-from .prompt_context import operation_doc
+from .context import operation_doc
 
 _NO_COLLECTIONS = (str, bytes, int, float, bool)
 

@@ -16,7 +16,7 @@ from hexdag_lab.core.dag.tasks import TEXT, TITLE, taker_of, task
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.votes.agent import Seat
 
-from .prompt_context import without_tags
+from .context import without_tags
 
 MAX_TOOLS = 20  #: that are named for one agent
 HOW_TO_ADD_TASKS = """How to add tasks: write one step for each, and make them differ.

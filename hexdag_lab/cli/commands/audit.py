@@ -32,7 +32,7 @@ def _key(options: argparse.Namespace) -> None:
 
 
 def _audit(options: argparse.Namespace) -> int:
-    from hexdag_lab.lab.tools.storage_admin import audit, save_head
+    from hexdag_lab.lab.admin.storage_admin import audit, save_head
     from hexdag_lab.views.render.audit import as_json, as_text
 
     must_exist(options.store)

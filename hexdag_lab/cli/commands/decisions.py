@@ -21,9 +21,9 @@ from hexdag_lab.core.proposals.proposal import run_of
 from hexdag_lab.core.proposals.tool_call import NEW_MESSAGE, REPLACED
 from hexdag_lab.core.votes.ballot import choice_of
 from hexdag_lab.lab import Lab
+from hexdag_lab.lab.admin.saved_votes import count_saved_votes
 from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.lab.proposal import BallotOptions, Voted
-from hexdag_lab.lab.tools.saved_votes import count_saved_votes
 from hexdag_lab.support.text_files import read_text
 from hexdag_lab.views.model.questions import typed_result
 

@@ -6,7 +6,7 @@ import argparse
 import os
 from importlib import import_module
 
-from hexdag_lab.agents.model_config import EXAMPLE, Endpoint
+from hexdag_lab.agents.models.config import EXAMPLE, Endpoint
 from hexdag_lab.cli.parser import POOL, Commands
 from hexdag_lab.support.judge_registry import has_judge, load_part
 

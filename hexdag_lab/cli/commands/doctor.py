@@ -226,7 +226,7 @@ def _stored(url: str) -> Iterator[CheckResult]:
 
 async def _damaged_journals(url: str) -> dict[str, CheckResult]:
     """A result for each run whose journal cannot be read to its end."""
-    from hexdag_lab.lab.tools.storage_admin import storage_of
+    from hexdag_lab.lab.admin.storage_admin import storage_of
 
     results = {}
     with suppress(HexdagError, OSError, ValueError):  # the check of the blobs reports these
@@ -276,7 +276,7 @@ async def _opened(store: Store, name: str) -> CheckResult:
 
 async def _blobs(url: str) -> list[CheckResult]:
     """One result for each run that lacks blobs, or a single one if there is no such run."""
-    from hexdag_lab.lab.tools.storage_admin import storage_of
+    from hexdag_lab.lab.admin.storage_admin import storage_of
 
     problems = []
     try:

@@ -9,7 +9,7 @@ import sys
 import threading
 from pathlib import Path
 
-from hexdag_lab.agents import hosts
+from hexdag_lab.agents.assistants import hosts
 from hexdag_lab.cli.loading import load
 from hexdag_lab.cli.parser import Commands, watched
 from hexdag_lab.core.base.errors import Refused

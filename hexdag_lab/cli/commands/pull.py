@@ -11,9 +11,9 @@ from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.base.safe_text import visible
 from hexdag_lab.core.dag.cells import CELLS, has_regions
 from hexdag_lab.lab import Run
+from hexdag_lab.lab.admin.saved_votes import pending_approvals
 from hexdag_lab.lab.file_support import file_support
 from hexdag_lab.lab.lab import connection_of
-from hexdag_lab.lab.tools.saved_votes import pending_approvals
 
 
 def add(commands: Commands) -> None:

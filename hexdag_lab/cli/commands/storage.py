@@ -14,12 +14,12 @@ from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.base.wording import counted, size
 from hexdag_lab.core.machine.execution.pruning import KEEP
 from hexdag_lab.core.machine.explain.dry_runs import marked
+from hexdag_lab.lab.admin import disk
+from hexdag_lab.lab.admin.disk import LabUsage, usage
+from hexdag_lab.lab.admin.storage_admin import check_not_own, history_named, storage_of, storages_of
 from hexdag_lab.lab.connection.paths import login
 from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.lab.runs import refuse_study
-from hexdag_lab.lab.tools import disk
-from hexdag_lab.lab.tools.disk import LabUsage, usage
-from hexdag_lab.lab.tools.storage_admin import check_not_own, history_named, storage_of, storages_of
 from hexdag_lab.runtime.artifacts.shipping import Shipping
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.journal.blob_collection import swept

@@ -7,10 +7,11 @@ import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from hexdag_lab.agents import Agent, hosts, name_of
+from hexdag_lab.agents import Agent, name_of
+from hexdag_lab.agents.assistants import hosts
+from hexdag_lab.agents.assistants.command.programs import PROGRAMS
 from hexdag_lab.cli.named_agents import named_agents
 from hexdag_lab.cli.parser import Commands, screen
-from hexdag_lab.command_agents.programs import PROGRAMS
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.base.wording import listed
 from hexdag_lab.core.machine.studies.team import check_invitation

@@ -23,7 +23,7 @@ from hexdag_lab.support.text_files import read_stdin, read_text
 from hexdag_lab.support.typed_values import json_or_text
 
 if TYPE_CHECKING:
-    from hexdag_lab.agent_tools.tools import Tool
+    from hexdag_lab.agents.assistants.tools.tools import Tool
 
 #: the tools that are also commands of their own; `experiments` and `finish-study` are those of people
 SHORT = {
@@ -43,7 +43,7 @@ def add(commands: Commands) -> None:
 
 
 def _add_tools(parser: argparse.ArgumentParser) -> None:
-    from hexdag_lab.agent_tools.tools import TOOLS  # slow to load, and other commands do not need it
+    from hexdag_lab.agents.assistants.tools.tools import TOOLS  # slow to load, and other commands do not need it
 
     tools = parser.add_subparsers(required=True, metavar="TOOL")
     for name, tool in TOOLS.items():
@@ -54,7 +54,7 @@ def _add_tools(parser: argparse.ArgumentParser) -> None:
 
 
 def _add_flags(name: str, parser: argparse.ArgumentParser) -> None:
-    from hexdag_lab.agent_tools.tools import TOOLS
+    from hexdag_lab.agents.assistants.tools.tools import TOOLS
 
     tool = TOOLS[name]
     parser.description = tool.description
@@ -87,8 +87,8 @@ def _needed(tool: Tool, key: str) -> str:
 
 
 def _call(options: argparse.Namespace) -> int:
-    from hexdag_lab.agent_tools.toolbox import Toolbox
-    from hexdag_lab.agent_tools.tools import call
+    from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
+    from hexdag_lab.agents.assistants.tools.tools import call
 
     arguments = _arguments(options)  # its files are relative to the caller's directory
     if options.directory is not None:

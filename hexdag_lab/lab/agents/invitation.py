@@ -18,7 +18,8 @@ from contextlib import suppress
 from hashlib import sha256
 from pathlib import Path
 
-from hexdag_lab.agents import Agent, hosts
+from hexdag_lab.agents import Agent
+from hexdag_lab.agents.assistants import hosts
 from hexdag_lab.core.base.codec import record
 from hexdag_lab.core.base.errors import HexdagError, NotAllowed, Refused, SchemaError
 from hexdag_lab.core.base.frozen import FrozenDict

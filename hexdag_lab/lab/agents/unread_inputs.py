@@ -18,7 +18,7 @@ def unread_input_warnings(view: RunView) -> list[str]:
         return []
     if not any(is_task(entry.spec) for entry in state.dag.entries.values()):
         return []
-    from hexdag_lab.agents.run_inputs import MAX_SMALL, DescribedInputs  # most runs need nothing of prompts
+    from hexdag_lab.agents.prompts.run_inputs import MAX_SMALL, DescribedInputs  # most runs need nothing of prompts
 
     inputs = DescribedInputs(state.inputs, partial(read_input, view), loads_large=False)
     unread = sorted(state.inputs.keys() - _read_inputs(state))

@@ -10,7 +10,7 @@ from pathlib import Path
 from types import FunctionType, ModuleType
 from typing import TYPE_CHECKING, NamedTuple
 
-from hexdag_lab.agents.model_config import EXAMPLE
+from hexdag_lab.agents.models.config import EXAMPLE
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.wording import listed

@@ -1,7 +1,8 @@
 """Finds the answer that another notebook of the store has for a new question, as in a copy for the next month.
 
 The store lists the runs in which each question was asked, so a cell reads no journal in vain. The question joins its
-run with the code and the notes of that answer. `llm.computing.computes` then tries the code before it asks a model.
+run with the code and the notes of that answer. `agents.llm.computing.computes` then tries the code before it asks a
+model.
 """
 
 from __future__ import annotations

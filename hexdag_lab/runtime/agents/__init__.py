@@ -1,6 +1,6 @@
-"""Calls agents when a run needs their ballots or answers, and notifies people.
+"""Calls agents when a run needs their ballots or answers.
 
-Begin with `agent_runner` for agents, and with `notifier` for people.
+Begin with `agent_runner`. The agents themselves are in `hexdag_lab.agents`.
 """
 
 from hexdag_lab.core.base.lazy_modules import load_on_use

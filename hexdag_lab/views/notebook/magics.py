@@ -28,7 +28,8 @@ from IPython.core.error import UsageError
 from IPython.core.magic import no_var_expand
 from IPython.display import display
 
-from hexdag_lab.agents.model_config import EXAMPLE
+from hexdag_lab.agents.llm import LLMAgent
+from hexdag_lab.agents.models.config import EXAMPLE
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.code.syntax import tree_or_none
@@ -46,7 +47,6 @@ from hexdag_lab.lab.kernel import in_kernel
 from hexdag_lab.lab.lab import connection_of, open_labs
 from hexdag_lab.lab.question import QuestionHandle
 from hexdag_lab.lab.run_index import GOING_ON
-from hexdag_lab.llm import LLMAgent
 from hexdag_lab.runtime.thread import LoopThread
 from hexdag_lab.support.judge_registry import has_judge, load_part
 from hexdag_lab.views.model.shown_diff import shown

@@ -10,7 +10,7 @@ import pytest
 import hexdag_lab as hx
 from tests.depth import deep
 
-PYTHON = Path(__file__).parents[2] / ".venv-jupyter-ai" / "bin" / "python"
+PYTHON = Path(__file__).parents[3] / ".venv-jupyter-ai" / "bin" / "python"
 SERVER = f"""
 import site, sys
 from importlib.metadata import version

@@ -10,10 +10,10 @@ from unittest import mock
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agent_tools.tools import STUDY_TOOLS
-from hexdag_lab.command_agents.programs import PROGRAMS, filled_in
-from hexdag_lab.command_agents.providers import claude_provider, codex_provider
-from tests.agents.assistants import all_ended, stand_in, starts_in
+from hexdag_lab.agents.assistants.command.programs import PROGRAMS, filled_in
+from hexdag_lab.agents.assistants.command.providers import claude_provider, codex_provider
+from hexdag_lab.agents.assistants.tools.tools import STUDY_TOOLS
+from tests.agents.assistants.stand_ins import all_ended, stand_in, starts_in
 from tests.lab.conftest import until
 from tests.lab.study.conftest import DAG, improved
 
@@ -103,7 +103,7 @@ def install(tmp_path, monkeypatch):
     """Put a script on PATH under an assistant's name. It prints one answer at each start, and logs its arguments."""
     monkeypatch.setenv("PATH", f"{tmp_path}{os.pathsep}{os.environ['PATH']}")
     monkeypatch.setenv("CODEX_HOME", str(tmp_path))
-    monkeypatch.setattr("hexdag_lab.command_agents.starts.FIRST_PAUSE", 0.01)
+    monkeypatch.setattr("hexdag_lab.agents.assistants.command.starts.FIRST_PAUSE", 0.01)
     for name in [name for name in os.environ if name.startswith(("ANTHROPIC_", "CLAUDE_CODE_USE_"))]:
         monkeypatch.delenv(name)
 

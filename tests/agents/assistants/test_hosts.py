@@ -10,7 +10,7 @@ import pytest
 import yaml
 
 import hexdag_lab as hx
-from hexdag_lab.agents import hosts
+from hexdag_lab.agents.assistants import hosts
 
 LAB, OTHER = "sqlite:////srv/sales/lab.db", "sqlite:////srv/other/lab.db"
 BEFORE = {

@@ -11,13 +11,13 @@ from contextlib import asynccontextmanager
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agent_tools.toolbox import Toolbox
+from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
 from hexdag_lab.core.votes.trust import SAME_MODEL, STRANGERS, expected
 from hexdag_lab.lab.agents.invitation import Guest
 from hexdag_lab.lab.agents.seats import seats_of
 from hexdag_lab.lab.lab import connection_of
 from tests import servers
-from tests.agents.mcp_client import Client
+from tests.agents.assistants.mcp_client import Client
 from tests.cli.conftest import Shell
 
 

@@ -17,9 +17,9 @@ from typing import Any
 import pytest
 
 import hexdag_lab as hx
-from tests.agents.mcp_client import Client, of, served_to
+from tests.agents.assistants.mcp_client import Client, of, served_to
 
-ROOT = Path(__file__).parents[2]
+ROOT = Path(__file__).parents[3]
 GATE = [""]
 MINE = """
 import hexdag_lab as hx

@@ -7,7 +7,7 @@ import asyncio
 import pytest
 
 import hexdag_lab as hx
-from tests.agents.mcp_client import of
+from tests.agents.assistants.mcp_client import of
 from tests.runtime.kit import until
 
 

@@ -17,7 +17,7 @@ import hexdag_lab as hx
 lab = hx.Lab(pool="inline", store="memory://")
 lab.add_agent(hx.Agent("voter", vote=lambda context: True))
 lab.close()
-if importing := [name for name in ("pydantic_ai", "openai", "hexdag_lab.llm") if name in sys.modules]:
+if importing := [name for name in ("pydantic_ai", "openai", "hexdag_lab.agents.llm") if name in sys.modules]:
     sys.exit(f"loaded: {importing}")
 hx.LLMAgent
 if importing := [name for name in ("pydantic_ai", "openai") if name in sys.modules]:
@@ -37,6 +37,6 @@ def test_without_the_extra_the_error_has_the_install_line(monkeypatch: pytest.Mo
     def without(name: str, *more: Any) -> Any:
         return None if name == "pydantic_ai" else found(name, *more)
 
-    monkeypatch.setattr("hexdag_lab.agents.model_config.find_spec", without)
+    monkeypatch.setattr("hexdag_lab.agents.models.config.find_spec", without)
     with pytest.raises(ImportError, match=r"needs the extra llm; in a clone, run pip install '\.\[llm\]'"):
         hx.LLMAgent("reviewer", model="openai:gpt-5-mini")

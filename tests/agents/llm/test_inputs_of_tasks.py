@@ -7,8 +7,8 @@ import pandas as pd
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agent_tools.toolbox import Toolbox
-from hexdag_lab.agents import run_inputs
+from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
+from hexdag_lab.agents.prompts import run_inputs
 from hexdag_lab.core.machine.explain.diffs import proposal_diff
 from hexdag_lab.serialization.values import encode
 from hexdag_lab.views.model.node_panel import node_panel

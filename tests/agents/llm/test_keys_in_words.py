@@ -9,8 +9,8 @@ import pytest
 from rich.console import Console
 
 import hexdag_lab as hx
-from hexdag_lab.agent_tools.toolbox import Toolbox
-from hexdag_lab.agents.recordings import NotRecorded, Tape
+from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
+from hexdag_lab.agents.models.recordings import NotRecorded, Tape
 from hexdag_lab.cli.main import main
 from hexdag_lab.lab.notes import with_note
 from hexdag_lab.testing.endpoint import ScriptedEndpoint

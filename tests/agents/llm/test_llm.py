@@ -208,7 +208,7 @@ def test_what_it_has_asked_is_on_the_agents_page_and_so_is_that_it_was_suspended
 def test_the_connections_to_a_provider_are_closed_after_each_question(
     room: Room, serve: Serve, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    from hexdag_lab.agents import model_requests
+    from hexdag_lab.agents.models import requests as model_requests
 
     models, infer = list[Any](), model_requests.infer_model
     monkeypatch.setattr(model_requests, "infer_model", lambda name: models.append(infer(name)) or models[-1])
@@ -520,7 +520,7 @@ def test_it_runs_a_node_by_its_docstring_its_inputs_and_its_model(room: Room, se
 
 
 def test_a_hidden_result_is_hidden_from_models_too():
-    from hexdag_lab.llm.reading import preview_function
+    from hexdag_lab.agents.llm.reading import preview_function
 
     with hx.Lab(pool="inline", store="memory://") as lab:
         run = lab.start(

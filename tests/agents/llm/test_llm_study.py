@@ -163,11 +163,11 @@ def test_a_model_is_asked_to_go_on_after_words_and_empty_answers(lab, serve):
 
 
 def test_a_model_outlasts_an_outage_in_one_conversation_and_the_study_says_why_it_is_idle(lab, serve, monkeypatch):
-    from hexdag_lab.agent_tools import model_experimenter
+    from hexdag_lab.agents.llm import experimenting
 
-    pauses = [model_experimenter.pause_after(failures) for failures in range(1, 37)]
+    pauses = [experimenting.pause_after(failures) for failures in range(1, 37)]
     assert (pauses[:3], pauses[-1], sum(pauses) > 3600) == ([1, 2, 4], 120, True)
-    monkeypatch.setattr(model_experimenter, "LONGEST_PAUSE", 0.01)
+    monkeypatch.setattr(experimenting, "LONGEST_PAUSE", 0.01)
     back, script = threading.Event(), in_turn(trying(3.0), FINISH)
 
     def flaky(prompt):
@@ -198,7 +198,7 @@ def test_a_turn_has_room_for_reasoning_and_less_where_the_server_refuses_that(la
 
 
 def test_orders_in_the_reasons_errors_and_outputs_of_experiments_stay_in_their_frames(lab, serve):
-    from hexdag_lab.runtime.agents.notices import notices
+    from hexdag_lab.runtime.notices.notices import notices
 
     reviewer, orders = serve(YES), [" ".join(TEXTS[start::4]) for start in range(4)]
     shown = [ToolCall("experiments", {"experiment": f"e{n}", "tokens": 20_000}) for n in range(1, 9)]

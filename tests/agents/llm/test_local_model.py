@@ -14,7 +14,7 @@ from urllib.request import Request, urlopen
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agents.prompt_context import brief, tokens_of
+from hexdag_lab.agents.prompts.context import brief, tokens_of
 from hexdag_lab.core.dag.catalog import operation_of
 from hexdag_lab.core.votes.ballot import CHOICES
 from tests.agents import local_model

@@ -3,7 +3,7 @@
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agent_tools.toolbox import Toolbox
+from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
 from hexdag_lab.core.machine.explain.outline import CardOutline
 from hexdag_lab.core.machine.invariants import violations
 from hexdag_lab.testing.endpoint import ToolCall

@@ -11,10 +11,10 @@ import pytest
 from pydantic import BaseModel, Field
 
 import hexdag_lab as hx
-from hexdag_lab.agents.model_config import ContextFull, Mind
-from hexdag_lab.agents.prompt_context import framed, proposal_text
-from hexdag_lab.agents.whole_inputs import WholeInputs
-from hexdag_lab.agents.whole_values import whole_text
+from hexdag_lab.agents.llm.whole_inputs import WholeInputs
+from hexdag_lab.agents.models.config import ContextFull, Mind
+from hexdag_lab.agents.prompts.context import framed, proposal_text
+from hexdag_lab.agents.prompts.whole_values import whole_text
 from hexdag_lab.core.runs.agent_calls import Call, CallOutcome
 from hexdag_lab.testing.endpoint import Misbehaviour
 from tests.agents.conftest import NEEDS_MODELS, Room, Serve, clean, said

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from typing import Any
 
-from hexdag_lab.agents.model_config import Mind, ModelQuestion, ModelTool
+from hexdag_lab.agents.models.config import Mind, ModelQuestion, ModelTool
 from hexdag_lab.testing.endpoint import ToolCall
 
 SCHEMA = {"type": "object", "properties": {"n": {"type": "integer"}}, "required": ["n"]}
@@ -15,6 +15,6 @@ QUESTION = ModelQuestion("study", "s1", "Use the tools.", "Begin.")
 
 
 def converse(mind: Mind, tool: ModelTool = SQUARE, question: ModelQuestion = QUESTION, **options: Any) -> Any:
-    from hexdag_lab.agents import model_client
+    from hexdag_lab.agents.models import client
 
-    return asyncio.run(model_client.converse(mind, question, [tool], **options))
+    return asyncio.run(client.converse(mind, question, [tool], **options))

@@ -3,7 +3,7 @@
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agents.model_config import Endpoint, Mind
+from hexdag_lab.agents.models.config import Endpoint, Mind
 from hexdag_lab.core.runs.attempt import Spending
 from tests.agents.conftest import NEEDS_MODELS
 from tests.agents.strict_provider import Fail, Say, StrictProvider
@@ -22,7 +22,7 @@ def summary() -> str:
 
 def forget(write):
     """Make this process one that has seen no cut."""
-    from hexdag_lab.agents import answer_room
+    from hexdag_lab.agents.models import answer_room
 
     answer_room._CUT_OFF.clear()
 
@@ -200,8 +200,8 @@ def test_a_recording_has_only_the_whole_answer(lab, tmp_path):
 
 
 def test_an_agent_that_an_earlier_release_has_stored_keeps_its_room():
-    from hexdag_lab.agents.answer_room import AnswerRoom
-    from hexdag_lab.agents.model_config import ModelQuestion, ModelServer
+    from hexdag_lab.agents.models.answer_room import AnswerRoom
+    from hexdag_lab.agents.models.config import ModelQuestion, ModelServer
 
     endpoint = Endpoint(GPT)
     question = ModelQuestion("run", "write", "Write.", "?", spending=lambda: Spending(was_cut_off=True))

@@ -9,11 +9,11 @@ from typing import Any
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agents.model_config import Endpoint, Mind, ModelQuestion, NoAnswer, ToolImage
-from hexdag_lab.agents.recordings import NotRecorded
+from hexdag_lab.agents.models.config import Endpoint, Mind, ModelQuestion, NoAnswer, ToolImage
+from hexdag_lab.agents.models.recordings import NotRecorded
 from hexdag_lab.testing.endpoint import Misbehaviour, ToolCall, in_turn
 from tests.agents.conftest import NEEDS_MODELS, Room, Serve, calls
-from tests.agents.short_conversation import CALL, SQUARE, converse
+from tests.agents.models.short_conversation import CALL, SQUARE, converse
 from tests.runtime.kit import until
 
 pytestmark = NEEDS_MODELS

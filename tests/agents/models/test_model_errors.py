@@ -6,9 +6,9 @@ from dataclasses import fields
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agents.model_config import ContextFull, Endpoint, Mind
+from hexdag_lab.agents.models.config import ContextFull, Endpoint, Mind
 from tests.agents.conftest import NEEDS_MODELS
-from tests.agents.short_conversation import converse
+from tests.agents.models.short_conversation import converse
 from tests.agents.strict_provider import KEY, Fail, Say, StrictProvider
 from tests.agents.writers import CLAUDE, GEMINI, GPT, REPORT, search, writer, written
 

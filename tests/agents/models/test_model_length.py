@@ -9,25 +9,25 @@ from pathlib import Path
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agents.model_config import EXAMPLE, Endpoint, Mind, ModelQuestion, NoAnswer
+from hexdag_lab.agents.models.config import EXAMPLE, Endpoint, Mind, ModelQuestion, NoAnswer
 from hexdag_lab.core.runs.agent_calls import CallOutcome
 from hexdag_lab.testing.endpoint import Misbehaviour
 from tests.agents.conftest import NEEDS_MODELS
 
 pytestmark = NEEDS_MODELS
-ROOT = Path(__file__).parents[2]
+ROOT = Path(__file__).parents[3]
 
 
 @pytest.fixture
 def ask(serve):
     """Ask an endpoint one question with some limits: the lengths that were asked for, and the calls."""
 
-    from hexdag_lab.agents import model_client
+    from hexdag_lab.agents.models import client
 
     def asked(script, **limits):
         calls, endpoint = [], script if hasattr(script, "asked") else serve(script)
         mind = Mind((Endpoint("scripted", endpoint.url, price=(1, 10)),), **limits)
-        asyncio.run(model_client.ask(mind, ModelQuestion("vote", "p1", "Vote.", "?", str, called=calls.append)))
+        asyncio.run(client.ask(mind, ModelQuestion("vote", "p1", "Vote.", "?", str, called=calls.append)))
         return [asked.body.get("max_tokens") for asked in endpoint.asked], [call.outcome for call in calls]
 
     return asked
@@ -48,9 +48,9 @@ def test_a_server_of_your_own_gets_the_length_in_the_field_that_all_know(ask, se
     ],
 )
 def test_only_openai_itself_gets_it_under_the_new_name(url, renamed) -> None:
-    from hexdag_lab.agents import model_requests
+    from hexdag_lab.agents.models import requests
 
-    model, _ = model_requests._model(Endpoint("m", url), Mind(()))
+    model, _ = requests._model(Endpoint("m", url), Mind(()))
     assert model.profile["openai_chat_supports_max_completion_tokens"] is renamed
 
 

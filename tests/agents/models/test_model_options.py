@@ -5,9 +5,9 @@ import json
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agents.model_config import Endpoint, Mind
+from hexdag_lab.agents.models.config import Endpoint, Mind
 from tests.agents.conftest import NEEDS_MODELS
-from tests.agents.short_conversation import converse
+from tests.agents.models.short_conversation import converse
 from tests.agents.strict_provider import KEY, Fail, Say, StrictProvider
 from tests.agents.writers import CLAUDE, GEMINI, GPT, decided, search, team_member, writer, written
 

@@ -3,8 +3,8 @@
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.llm import agent as llm_agent
-from hexdag_lab.llm.proposing import occasions
+from hexdag_lab.agents.llm import agent as llm_agent
+from hexdag_lab.agents.llm.proposing import occasions
 from tests.agents.conftest import NEEDS_MODELS
 from tests.agents.strict_provider import Fail, Say, StrictProvider
 from tests.agents.writers import (
@@ -36,7 +36,7 @@ def short_minute(monkeypatch):
 
 @pytest.fixture
 def short_waits(monkeypatch):
-    from hexdag_lab.agents import model_requests
+    from hexdag_lab.agents.models import requests as model_requests
 
     monkeypatch.setattr(model_requests, "FIRST_WAIT", 0.01)
 

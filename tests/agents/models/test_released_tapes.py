@@ -1,6 +1,7 @@
 """The answers that a release has recorded still play, although a recording's key holds that release's prompt.
 
-After a release, `python -m tests.agents.test_released_tapes COMMIT` records them with its code. Never record one again.
+After a release, `python -m tests.agents.models.test_released_tapes COMMIT` records them with its code. Never record one
+again.
 """
 
 import sys
@@ -11,13 +12,13 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.testing.endpoint import ScriptedEndpoint, in_turn
-from tests.agents.computing.kit import COMPUTES
 from tests.agents.conftest import NEEDS_MODELS, calls
-from tests.agents.recorded_teams import COMPUTING_TEAMS, TEAMS
+from tests.agents.llm.computing.kit import COMPUTES
+from tests.agents.models.recorded_teams import COMPUTING_TEAMS, TEAMS
 from tests.runtime.kit import open_gate, pass_gate, until
 
 pytestmark = NEEDS_MODELS
-TAPES = Path(__file__).parents[1] / "released" / "tapes"
+TAPES = Path(__file__).parents[2] / "released" / "tapes"
 ALL_TEAMS = TEAMS | COMPUTING_TEAMS
 ADD = {"do": "add clean", "name": "new1", "after": ["load"], "params": {"strict": True}}
 REMOVE_FINISHED = {"do": "remove_node", "name": "load"}

@@ -7,11 +7,11 @@ import json
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agents.model_config import Endpoint, Mind
+from hexdag_lab.agents.models.config import Endpoint, Mind
 from hexdag_lab.testing.endpoint import Misbehaviour, in_turn
 from tests.agents.conftest import NEEDS_MODELS, calls, clean
+from tests.agents.models.short_conversation import CALL, converse
 from tests.agents.reviewers import APPROVES, reviewer, voted
-from tests.agents.short_conversation import CALL, converse
 from tests.model_calls.providers import ANSWER, Providers, Reply
 
 pytestmark = NEEDS_MODELS

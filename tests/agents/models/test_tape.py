@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agents.recordings import NotRecorded, Tape
+from hexdag_lab.agents.models.recordings import NotRecorded, Tape
 from tests.agents.conftest import NEEDS_MODELS, Room, Serve, calls, said
 from tests.agents.reviewers import APPROVES, reviewer, voted
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from hexdag_lab.agents.prompt_context import brief, framed, neighbourhood, proposal_text, tokens_of
+from hexdag_lab.agents.prompts.context import brief, framed, neighbourhood, proposal_text, tokens_of
 from hexdag_lab.core.proposals.proposal import Proposal
 from tests.agents.wide_graph import wide
 from tests.core.machine.diary import Diary, spec

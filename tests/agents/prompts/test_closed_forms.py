@@ -9,7 +9,7 @@ import pytest
 from pydantic import ValidationError
 
 import hexdag_lab as hx
-from hexdag_lab.agents.answers import BallotAnswer, change_form, change_of
+from hexdag_lab.agents.prompts.forms import BallotAnswer, change_form, change_of
 from tests.agents.conftest import clean, load, send
 
 CATALOG = hx.Catalog(load, clean, hx.Operation(send, risk="high"))

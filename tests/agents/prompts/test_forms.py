@@ -6,9 +6,9 @@ import pytest
 from pydantic import BaseModel
 
 import hexdag_lab as hx
-from hexdag_lab.agents.answers import MAX_REASON, BallotAnswer, WordsAnswer, change_form
-from hexdag_lab.agents.compact_schema import compact
-from hexdag_lab.agents.recordings import Tape
+from hexdag_lab.agents.models.recordings import Tape
+from hexdag_lab.agents.prompts.compact_schema import compact
+from hexdag_lab.agents.prompts.forms import MAX_REASON, BallotAnswer, WordsAnswer, change_form
 from tests.agents.conftest import NEEDS_MODELS, clean, load, said
 from tests.agents.strict_provider import Say, StrictProvider
 from tests.agents.task_plans import add, add_planner, plan

@@ -12,7 +12,7 @@ from hexdag_lab.core.machine.studies.holdout import holdout_direction, too_small
 from hexdag_lab.core.runs.metrics import named_direction
 from hexdag_lab.core.runs.run import Failure
 from hexdag_lab.core.runs.sandbox import Denial, Measure
-from hexdag_lab.runtime.agents.notices import notices
+from hexdag_lab.runtime.notices.notices import notices
 from tests.core.machine.diary import graph
 from tests.core.machine.study_diary import StudyDiary, value_of
 

@@ -24,11 +24,11 @@ from hexdag_lab.core.machine.events import ResultsPruned
 from hexdag_lab.core.machine.execution import pruning
 from hexdag_lab.core.machine.proposals.other_results import reverted
 from hexdag_lab.lab import results
+from hexdag_lab.lab.admin import disk
+from hexdag_lab.lab.admin.storage_admin import audit
 from hexdag_lab.lab.connection import registry, storage
 from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.lab.lazy_results import UnreadResults
-from hexdag_lab.lab.tools import disk
-from hexdag_lab.lab.tools.storage_admin import audit
 from hexdag_lab.runtime.journal import blob_collection
 from hexdag_lab.runtime.journal.run_list import all_deletions
 from hexdag_lab.runtime.leader.housekeeping import Housekeeping

@@ -16,8 +16,8 @@ import hexdag_lab as hx
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.votes.ballot import Choice
 from hexdag_lab.core.votes.signed import canonical_text
+from hexdag_lab.lab.admin.storage_admin import audit
 from hexdag_lab.lab.lab import connection_of
-from hexdag_lab.lab.tools.storage_admin import audit
 from hexdag_lab.runtime.journal.agent_keys import Keys, good, public_half, sign
 from hexdag_lab.runtime.journal.hmac_key import make_secret
 from hexdag_lab.views.session.user_session import Identity, UserSession

@@ -6,7 +6,7 @@ import threading
 import pytest
 
 from hexdag_lab.testing.endpoint import ScriptedEndpoint
-from tests.agents.computing.kit import APPROVE, python
+from tests.agents.llm.computing.kit import APPROVE, python
 
 PATIENCE = 120  #: seconds
 TOTAL = "%%ask total(sales)\nCompute <sum(sales)>"

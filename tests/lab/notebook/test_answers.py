@@ -3,7 +3,7 @@
 import pytest
 
 from hexdag_lab.testing.endpoint import ScriptedEndpoint, in_turn
-from tests.agents.computing.kit import COMPUTES, python
+from tests.agents.llm.computing.kit import COMPUTES, python
 
 pytestmark = [*COMPUTES, pytest.mark.slow]
 

@@ -9,7 +9,7 @@ import hexdag_lab as hx
 from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.lab.notebook import live_graph
 from hexdag_lab.views.model.finding import finding_of
-from tests.agents.computing.kit import COMPUTES
+from tests.agents.llm.computing.kit import COMPUTES
 from tests.lab.notebook.asking_kit import DOUBLE, PATIENCE, TOTAL, team  # noqa: F401
 from tests.notebook_files import notebook_text
 

@@ -7,7 +7,7 @@ import pytest
 from IPython.core.completer import provisionalcompleter
 from IPython.core.error import UsageError
 
-from tests.agents.computing.kit import COMPUTES
+from tests.agents.llm.computing.kit import COMPUTES
 from tests.lab.notebook.asking_kit import DOUBLE, TOTAL, team  # noqa: F401
 
 pytestmark = [*COMPUTES, pytest.mark.slow]

@@ -9,7 +9,7 @@ import hexdag_lab as hx
 from hexdag_lab.core.dag.code.proposed_text.clock import reads_clock
 from hexdag_lab.core.machine.answers import computation_of
 from hexdag_lab.views.model.finding import finding_of
-from tests.agents.computing.kit import COMPUTES
+from tests.agents.llm.computing.kit import COMPUTES
 
 from .asking_kit import PATIENCE, team  # noqa: F401
 

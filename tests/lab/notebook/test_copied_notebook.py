@@ -11,7 +11,7 @@ from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.lab.notebook import copied_answers
 from hexdag_lab.serialization.column_digests import columns_digest
 from hexdag_lab.views.model.finding import finding_of
-from tests.agents.computing.kit import COMPUTES
+from tests.agents.llm.computing.kit import COMPUTES
 from tests.lab.notebook.asking_kit import PATIENCE, compute, team  # noqa: F401
 from tests.notebook_files import notebook_text
 

@@ -10,7 +10,7 @@ from hexdag_lab.core.machine.answers import answers_above
 from hexdag_lab.lab.notebook.questions import outdated_variables
 from hexdag_lab.lab.notebook.taken_answers import take_answer
 from hexdag_lab.views.notebook.ask_magic import complete
-from tests.agents.computing.kit import COMPUTES
+from tests.agents.llm.computing.kit import COMPUTES
 from tests.lab.notebook.asking_kit import DOUBLE, TOTAL, team  # noqa: F401
 
 pytestmark = [*COMPUTES, pytest.mark.slow]

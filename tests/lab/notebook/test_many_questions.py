@@ -3,7 +3,7 @@
 import pytest
 
 from hexdag_lab.lab.notebook import graph_update
-from tests.agents.computing.kit import COMPUTES
+from tests.agents.llm.computing.kit import COMPUTES
 from tests.lab.notebook.asking_kit import DOUBLE, TOTAL, team  # noqa: F401
 
 pytestmark = [*COMPUTES, pytest.mark.slow]

@@ -7,7 +7,7 @@ import traceback
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agent_tools.node_text import node_text
+from hexdag_lab.agents.assistants.tools.node_text import node_text
 from hexdag_lab.cli import main
 from hexdag_lab.lab.notebook.live_graph import live_graph_of
 from hexdag_lab.views.notebook.node_outputs import Bundle, fitted, outputs_of

@@ -3,9 +3,9 @@
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.lab.admin.storage_admin import audit
 from hexdag_lab.lab.study.study import NOTHING_BETTER
-from hexdag_lab.lab.tools.storage_admin import audit
-from hexdag_lab.runtime.agents.notices import notices
+from hexdag_lab.runtime.notices.notices import notices
 from hexdag_lab.views.render import terminal
 from tests.lab.conftest import until
 from tests.lab.study.conftest import DAG, improved, slope

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agent_tools.file_text import file_inputs
+from hexdag_lab.agents.assistants.tools.file_text import file_inputs
 from hexdag_lab.core.base.codec import decode, encode
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.code.secrets import masked_code

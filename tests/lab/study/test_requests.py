@@ -3,10 +3,10 @@
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agent_tools.toolbox import Toolbox
-from hexdag_lab.lab.tools.storage_admin import audit
-from hexdag_lab.runtime.agents.notices import as_message, notices
-from tests.agent_tools.answers import caller
+from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
+from hexdag_lab.lab.admin.storage_admin import audit
+from hexdag_lab.runtime.notices.notices import as_message, notices
+from tests.agents.assistants.tools.answers import caller
 from tests.lab.study.conftest import DAG, improved, slope
 
 pytestmark = pytest.mark.slow

@@ -3,10 +3,10 @@
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agent_tools.toolbox import Toolbox
+from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
 from hexdag_lab.core.machine.studies.team import MAX_FLAGS, MAX_NOTES
 from hexdag_lab.views.model.team import team_data
-from tests.agent_tools.answers import ORDER, caller, outside_frames
+from tests.agents.assistants.tools.answers import ORDER, caller, outside_frames
 from tests.lab.study.conftest import DAG, improved, slope
 
 pytestmark = pytest.mark.slow

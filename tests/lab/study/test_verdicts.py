@@ -7,8 +7,8 @@ import numpy as np
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agent_tools import study_text
-from hexdag_lab.lab.tools.storage_admin import audit
+from hexdag_lab.agents.assistants.tools import study_text
+from hexdag_lab.lab.admin.storage_admin import audit
 from tests.depth import first_or_all
 from tests.lab.study.conftest import improved, slope
 from tests.lab.study.started_nodes import started_since

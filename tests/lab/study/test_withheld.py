@@ -7,13 +7,13 @@ import sys
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agent_tools.pages import as_text
-from hexdag_lab.agent_tools.toolbox import Toolbox
+from hexdag_lab.agents.assistants.tools.pages import as_text
+from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
 from hexdag_lab.core.machine.explain.review import objective_note
 from hexdag_lab.core.machine.studies.scope import leak
 from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.lab.source_change import TextEditor
-from tests.agent_tools.answers import caller
+from tests.agents.assistants.tools.answers import caller
 
 SECRET = "86420"  #: in every value that only the holdout uses
 FILES = {

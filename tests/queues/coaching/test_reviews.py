@@ -6,7 +6,7 @@ import threading
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agent_tools.toolbox import Toolbox
+from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
 from hexdag_lab.core.machine.case_tests.start import choose_cases
 from hexdag_lab.core.machine.explain.turns import troubles
 from hexdag_lab.testing.endpoint import ScriptedEndpoint, in_turn

@@ -12,7 +12,7 @@ from hexdag_lab.core.machine.evolve import evolve
 from hexdag_lab.core.machine.queues.commands import add_cases
 from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.runs.cases import NewCase
-from hexdag_lab.lab.tools.storage_admin import audit
+from hexdag_lab.lab.admin.storage_admin import audit
 from hexdag_lab.runtime.publish.call_context import unread_messages
 from hexdag_lab.serialization.values import encode
 from hexdag_lab.views.screens import _card_pictures

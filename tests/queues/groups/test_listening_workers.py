@@ -8,7 +8,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.core.machine.invariants import violations
 from hexdag_lab.core.runs.shards import MAX_ASKING, MAX_LOSSES
-from hexdag_lab.lab.tools.storage_admin import audit
+from hexdag_lab.lab.admin.storage_admin import audit
 from tests import servers
 from tests.queues.groups.desks import add, ask, ask_async, message, open_desk, text_of, until_state
 from tests.queues.walking import ME, PATIENCE, lines, mail, write

@@ -7,9 +7,9 @@ import time
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agent_tools.toolbox import Toolbox
+from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
 from hexdag_lab.cli.main import main
-from hexdag_lab.runtime.agents.notices import notices
+from hexdag_lab.runtime.notices.notices import notices
 from hexdag_lab.testing.endpoint import ScriptedEndpoint
 from hexdag_lab.views.model.decision import decided
 from hexdag_lab.views.screens import _card_pictures

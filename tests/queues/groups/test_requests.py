@@ -6,7 +6,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.base.serial import dumps
-from hexdag_lab.lab.tools.storage_admin import audit
+from hexdag_lab.lab.admin.storage_admin import audit
 from tests.queues.groups.asking_desks import STOP, Mail, asking_desk, solve, solve_privately, with_people
 from tests.queues.groups.desks import add, message, open_desk, until_state
 from tests.queues.walking import ME, PATIENCE, lines, request_of, write

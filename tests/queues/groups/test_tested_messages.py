@@ -5,7 +5,7 @@ import time
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agent_tools.case_text import bad_cases_text
+from hexdag_lab.agents.assistants.tools.case_text import bad_cases_text
 from hexdag_lab.core.machine.case_tests.results import summary_of
 from hexdag_lab.core.machine.case_tests.start import choose_cases
 from tests.queues.groups.desks import add, message, open_desk, until_state

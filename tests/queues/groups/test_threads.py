@@ -13,7 +13,7 @@ from tornado.web import Application
 import hexdag_lab as hx
 from hexdag_lab.cli.main import main
 from hexdag_lab.core.machine.explain.outline import CardOutline
-from hexdag_lab.runtime.agents.notices import notices
+from hexdag_lab.runtime.notices.notices import notices
 from hexdag_lab.runtime.publish.run_view import steps_in
 from hexdag_lab.views.model.case_table import case_csv_rows
 from hexdag_lab.views.model.group_thread import MAX_MESSAGES, group_thread

@@ -11,8 +11,8 @@ from hexdag_lab.core.evidence.change_outcome import Period
 from hexdag_lab.core.machine.evolve import replayed
 from hexdag_lab.core.machine.explain.outline import CardOutline
 from hexdag_lab.core.machine.queues import outages
-from hexdag_lab.lab.tools.storage_admin import audit
-from hexdag_lab.runtime.agents.notices import DECISIONS, WORSE, as_message, notices
+from hexdag_lab.lab.admin.storage_admin import audit
+from hexdag_lab.runtime.notices.notices import DECISIONS, WORSE, as_message, notices
 from hexdag_lab.testing.endpoint import Misbehaviour, ScriptedEndpoint
 from tests.queues.coaching.desks import last_turn
 from tests.queues.outcomes.desks import CRASHES, FINE, LARGE, RUDE, WatchedDesk, polite

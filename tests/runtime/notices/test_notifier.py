@@ -15,9 +15,9 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.core.votes.policies.weights import Supermajority
 from hexdag_lab.core.votes.policy import Deadline, Policy
-from hexdag_lab.runtime.agents.notices import Notice, NoticeKind, notices, remind_at
-from hexdag_lab.runtime.agents.notifier import TRIES, NotDelivered, Notifier
-from hexdag_lab.runtime.agents.webhook import Webhook
+from hexdag_lab.runtime.notices.notices import Notice, NoticeKind, notices, remind_at
+from hexdag_lab.runtime.notices.notifier import TRIES, NotDelivered, Notifier
+from hexdag_lab.runtime.notices.webhook import Webhook
 from tests.core.machine.diary import Diary, spec
 from tests.runtime.hook_server import hooks
 from tests.runtime.kit import until
@@ -117,7 +117,7 @@ def test_after_two_failures_it_arrives_and_the_log_has_said_so_once(
         until(lambda: notifier.sent == 1)
         assert (notifier.failed, notifier.lost, notifier.trouble) == (2, 0, "")
         assert [told["id"] for told in server.told] == [server.told[0]["id"]] * 3
-    said = [record.getMessage() for record in caplog.records if record.name == "hexdag_lab.runtime.agents.notifier"]
+    said = [record.getMessage() for record in caplog.records if record.name == "hexdag_lab.runtime.notices.notifier"]
     assert len(said) == 2
     assert said[0].endswith("answered 500")
     assert said[1].endswith("takes notices again")

@@ -9,8 +9,8 @@ import pytest
 
 from hexdag_lab.core.runs.sandbox import Sandbox
 from hexdag_lab.worker.sandbox import access, confine, landlock
-from tests.agents.computing.kit import COMPUTES
-from tests.agents.computing.sandbox_kit import scratch_of
+from tests.agents.llm.computing.kit import COMPUTES
+from tests.agents.llm.computing.sandbox_kit import scratch_of
 
 PRIVATE = [
     "share/jupyter/kernels/work/kernel.json",

@@ -16,9 +16,9 @@ import numpy as np
 
 import hexdag_lab as hx
 from extensions.judge.tests.plain_files.samples import notebook_text
-from hexdag_lab.agent_tools import tools
-from hexdag_lab.agent_tools.pages import size_of
-from hexdag_lab.agent_tools.toolbox import Toolbox
+from hexdag_lab.agents.assistants.tools import tools
+from hexdag_lab.agents.assistants.tools.pages import size_of
+from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
 from hexdag_lab.core.machine.proposals.advice import with_reviews
 from tests.benchmarks.page import command
 

@@ -12,7 +12,7 @@ import yaml
 
 from extensions.judge.tests.plain_files.repository import git
 from extensions.judge.tests.plain_files.samples import write_rows
-from hexdag_lab.agents import skill
+from hexdag_lab.agents.assistants import skill
 
 ROOT = Path(__file__).parents[4]
 WORKFLOW = re.search(r"```yaml shown.*\n((?s:.*?))```", (ROOT / "extensions/judge/docs/check.md").read_text())[1]

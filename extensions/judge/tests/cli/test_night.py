@@ -6,7 +6,7 @@ import pytest
 
 from extensions.judge.tests.plain_files.samples import write_notebook
 from hexdag_lab.testing.endpoint import ScriptedEndpoint
-from tests.agents.assistants import stand_in
+from tests.agents.assistants.stand_ins import stand_in
 from tests.agents.conftest import NEEDS_MODELS
 
 pytestmark = pytest.mark.slow

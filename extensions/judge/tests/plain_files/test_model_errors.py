@@ -10,7 +10,7 @@ import hexdag_lab as hx
 from extensions.judge.tests.benchmarks.team import study_answer
 from extensions.judge.tests.plain_files.scored_files import AMOUNTS, WORDS, check_script
 from extensions.judge.tests.plain_files.visits import MODEL, READ, SPLIT, XY, visits, write_script
-from hexdag_lab.agent_tools.file_text import file_errors, file_findings
+from hexdag_lab.agents.assistants.tools.file_text import file_errors, file_findings
 from hexdag_lab.core.evidence.finding import caution, failed
 from hexdag_lab.core.runs.model_errors import ConfusionMatrix, ErrorGroup, ModelErrors, ResidualBin
 from hexdag_lab.core.studies.file_plan import FilePlan, TableColumn

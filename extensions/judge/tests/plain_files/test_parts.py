@@ -13,8 +13,8 @@ from hexdag_lab.core.runs.change_summary import AddedFeature, FeatureChange, Mod
 from hexdag_lab.judge.built_in_agents.feature_finder.agent import FeatureFinding
 from hexdag_lab.judge.built_in_agents.tuner.agent import Tuning
 from hexdag_lab.lab import Study
+from hexdag_lab.lab.admin.storage_admin import audit
 from hexdag_lab.lab.lab import connection_of
-from hexdag_lab.lab.tools.storage_admin import audit
 from hexdag_lab.views.model.card_model import revision_notes
 from tests.worker.sandbox.confined import MARKS
 

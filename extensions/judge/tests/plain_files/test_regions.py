@@ -9,8 +9,8 @@ from types import SimpleNamespace
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agent_tools.toolbox import Toolbox
-from hexdag_lab.agent_tools.tools import call
+from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
+from hexdag_lab.agents.assistants.tools.tools import call
 from hexdag_lab.cli.main import parser
 from hexdag_lab.core.evidence.finding import failed, remark
 from hexdag_lab.core.runs.files import Files, LabLocation

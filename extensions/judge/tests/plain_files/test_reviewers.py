@@ -9,7 +9,7 @@ import hexdag_lab as hx
 from extensions.judge.tests.plain_files.samples import NEIGHBOURS, write_notebook
 from extensions.judge.tests.plain_files.visits import MODEL, READ, SPLIT, XY, visits, write_script
 from hexdag_lab.judge.views.render.terminal_verdict import QUESTION_ROWS, print_verdict
-from hexdag_lab.lab.tools.storage_admin import audit
+from hexdag_lab.lab.admin.storage_admin import audit
 from hexdag_lab.testing.endpoint import ScriptedEndpoint
 from hexdag_lab.views.model.decision import decision
 from tests.agents.conftest import NEEDS_MODELS

@@ -10,8 +10,8 @@ import pytest
 
 import hexdag_lab as hx
 from extensions.judge.tests.plain_files.samples import CELLS, MODEL, NEIGHBOURS, script_text, write_notebook, write_rows
-from hexdag_lab.agent_tools.toolbox import Toolbox
-from hexdag_lab.agent_tools.tools import call
+from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
+from hexdag_lab.agents.assistants.tools.tools import call
 from tests.worker.sandbox.confined import MARKS
 
 pytestmark = [pytest.mark.slow, *MARKS]

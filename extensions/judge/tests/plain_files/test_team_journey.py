@@ -5,9 +5,9 @@ import pytest
 import hexdag_lab as hx
 from extensions.judge.tests.benchmarks.team import study_answer, worked_study
 from extensions.judge.tests.plain_files.visits import MODEL, READ, SPLIT, XY, visits, write_script
-from hexdag_lab.agent_tools.pages import size_of
-from hexdag_lab.agent_tools.toolbox import Toolbox
-from tests.agent_tools.answers import caller
+from hexdag_lab.agents.assistants.tools.pages import size_of
+from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
+from tests.agents.assistants.tools.answers import caller
 from tests.worker.sandbox.confined import MARKS
 
 pytestmark = [pytest.mark.slow, *MARKS]

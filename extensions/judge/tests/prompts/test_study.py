@@ -15,9 +15,9 @@ import pytest
 
 import hexdag_lab as hx
 from extensions.judge.tests.prompts.tickets import LABELS, tickets
-from hexdag_lab.agent_tools import tools
-from hexdag_lab.agent_tools.toolbox import Toolbox
-from hexdag_lab.lab.tools.storage_admin import audit
+from hexdag_lab.agents.assistants.tools import tools
+from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
+from hexdag_lab.lab.admin.storage_admin import audit
 from hexdag_lab.testing.endpoint import ScriptedEndpoint
 from hexdag_lab.worker.sandbox.confine import obstacle
 

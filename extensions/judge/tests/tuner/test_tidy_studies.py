@@ -11,8 +11,8 @@ import pandas as pd
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agent_tools.toolbox import Toolbox
-from hexdag_lab.agent_tools.tools import call
+from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
+from hexdag_lab.agents.assistants.tools.tools import call
 from hexdag_lab.judge.built_in_agents.tuner.agent import Tuning
 from hexdag_lab.lab.pull.pull import write_version
 from hexdag_lab.lab.source_check import has_same_code

@@ -12,7 +12,7 @@ from markdown_it import MarkdownIt
 from rich.console import Console
 
 import hexdag_lab as hx
-from hexdag_lab.agent_tools.toolbox import Toolbox
+from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
 from hexdag_lab.core.dag.cells import Place
 from hexdag_lab.core.evidence.finding import MARKS, Finding, Option, caution
 from hexdag_lab.judge.plain_files.cell_search import Search

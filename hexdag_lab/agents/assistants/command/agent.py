@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import ClassVar
 
 from hexdag_lab.agents import Agent
-from hexdag_lab.agents.model_config import MissingExtra
+from hexdag_lab.agents.models.config import MissingExtra
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.studies.terms import StudyTerms

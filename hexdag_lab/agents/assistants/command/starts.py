@@ -13,8 +13,8 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import IO
 
-from hexdag_lab.agent_tools.agent_in_study import INSTRUCTIONS, AgentInStudy
-from hexdag_lab.agent_tools.toolbox import Toolbox
+from hexdag_lab.agents.assistants.tools.agent_in_study import INSTRUCTIONS, AgentInStudy
+from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
 from hexdag_lab.core.base.secrets import masked_known
 from hexdag_lab.core.base.wording import span
 from hexdag_lab.core.machine.studies.evolve_studies import study_of

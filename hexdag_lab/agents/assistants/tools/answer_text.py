@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from hexdag_lab.agents.prompt_context import framed_lines
+from hexdag_lab.agents.prompts.context import framed_lines
 from hexdag_lab.core.dag.answer import NEW_WORDS
 from hexdag_lab.core.machine.explain.answers import ShownAnswer, describe_stale
 from hexdag_lab.serialization.answer_output import AnswerOutput

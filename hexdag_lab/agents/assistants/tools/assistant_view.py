@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import Any
 
-from hexdag_lab.agents.prompt_context import framed
+from hexdag_lab.agents.prompts.context import framed
 from hexdag_lab.core.base.data_secrets import masked_data
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.base.persistent.overlay import LayeredMap

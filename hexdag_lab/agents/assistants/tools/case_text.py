@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 from collections.abc import Collection, Iterator, Mapping
 
-from hexdag_lab.agents.prompt_context import framed, framed_whole
+from hexdag_lab.agents.prompts.context import framed, framed_whole
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.base.secrets import masked_text
 from hexdag_lab.core.base.wording import counted, spell_cost

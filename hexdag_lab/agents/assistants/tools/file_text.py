@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from hexdag_lab.agents.prompt_context import framed_lines
+from hexdag_lab.agents.prompts.context import framed_lines
 from hexdag_lab.core.base.wording import counted, first_lines, listed, shortened
 from hexdag_lab.core.dag.cells import cells_text
 from hexdag_lab.core.dag.code.packages import not_installed

@@ -9,7 +9,7 @@ import json
 from collections.abc import Callable, Mapping, Sequence
 from typing import Literal
 
-from hexdag_lab.agents.prompt_context import TOKENS, WORDS, framed, framed_lines, node_line, tokens_of
+from hexdag_lab.agents.prompts.context import TOKENS, WORDS, framed, framed_lines, node_line, tokens_of
 from hexdag_lab.core.base.wording import and_more
 from hexdag_lab.core.machine.explain.answers import answer_of_node
 from hexdag_lab.core.machine.explain.outdated import outdated

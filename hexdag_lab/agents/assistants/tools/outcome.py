@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
-from hexdag_lab.agents.prompt_context import framed, framed_lines, steps_lines
+from hexdag_lab.agents.prompts.context import framed, framed_lines, steps_lines
 from hexdag_lab.core.base.wording import first_few
 from hexdag_lab.core.dag.code.display.hidden import NOTHING_HIDDEN, HiddenCode
 from hexdag_lab.core.dag.conflict import Conflict

@@ -9,7 +9,7 @@ from concurrent.futures import Future
 from itertools import islice
 from typing import Any, NamedTuple
 
-from hexdag_lab.agents.prompt_context import tokens_of
+from hexdag_lab.agents.prompts.context import tokens_of
 from hexdag_lab.core.base.errors import Refused
 
 WHOLE = 200_000  #: tokens of a text that is paged afterwards

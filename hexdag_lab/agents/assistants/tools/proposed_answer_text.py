@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from base64 import b64encode
 
-from hexdag_lab.agents.prompt_context import framed_lines
+from hexdag_lab.agents.prompts.context import framed_lines
 from hexdag_lab.core.machine.explain.answers import ShownAnswer, describe_effect
 from hexdag_lab.core.machine.explain.diffs import proposal_diff
 from hexdag_lab.core.machine.explain.outline import CardOutline

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 
-from hexdag_lab.agents.prompt_context import framed_lines
+from hexdag_lab.agents.prompts.context import framed_lines
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.base.wording import shortened
 from hexdag_lab.lab.study.experiment import Experiment

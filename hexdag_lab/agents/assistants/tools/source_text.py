@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Container, Iterable, Mapping
 
-from hexdag_lab.agents.prompt_context import framed_lines
+from hexdag_lab.agents.prompts.context import framed_lines
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.dag.code.display.hidden import HIDDEN, HiddenCode, withheld
 from hexdag_lab.core.dag.code.secrets import masked, masked_code

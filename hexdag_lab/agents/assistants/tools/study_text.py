@@ -9,7 +9,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from itertools import groupby
 from typing import Any
 
-from hexdag_lab.agents.prompt_context import framed, framed_lines
+from hexdag_lab.agents.prompts.context import framed, framed_lines
 from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.base.wording import listed, span
 from hexdag_lab.core.dag.cells import CELLS

@@ -12,7 +12,7 @@ from typing import Any
 
 from pydantic import BaseModel, ConfigDict, ValidationError
 
-from hexdag_lab.agents.prompt_context import framed_lines
+from hexdag_lab.agents.prompts.context import framed_lines
 from hexdag_lab.core.base.errors import DagError, HexdagError, NotAllowed, Refused
 from hexdag_lab.core.base.wording import number
 from hexdag_lab.core.dag.cells import CELLS

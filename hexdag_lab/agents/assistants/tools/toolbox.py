@@ -22,8 +22,7 @@ from typing import Annotated, Any
 
 from pydantic import Field, ValidationError
 
-from hexdag_lab.agents.answers import ADD, BallotAnswer, change_form, change_of
-from hexdag_lab.agents.prompt_context import (
+from hexdag_lab.agents.prompts.context import (
     TOKENS,
     brief,
     case_so_far_text,
@@ -34,8 +33,9 @@ from hexdag_lab.agents.prompt_context import (
     proposal_text,
     unread_text,
 )
-from hexdag_lab.agents.run_inputs import DescribedInputs
-from hexdag_lab.agents.task_operations import task_operations
+from hexdag_lab.agents.prompts.forms import ADD, BallotAnswer, change_form, change_of
+from hexdag_lab.agents.prompts.run_inputs import DescribedInputs
+from hexdag_lab.agents.prompts.task_operations import task_operations
 from hexdag_lab.core.base.errors import DagError, HexdagError, Refused
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.limits import MOST_CALLS, RateLimit

@@ -15,11 +15,18 @@ from typing import Any
 
 from pydantic import PydanticUserError, TypeAdapter, ValidationError
 
-from hexdag_lab.agents.answer_turns import AnswerTurn
-from hexdag_lab.agents.data_text import describe_inputs, shown_pictures_in
-from hexdag_lab.agents.model_config import ModelQuestion
-from hexdag_lab.agents.prompt_context import framed_whole
-from hexdag_lab.agents.whole_inputs import WholeInputs
+from hexdag_lab.agents.llm.asking import goal_text
+from hexdag_lab.agents.llm.whole_inputs import WholeInputs
+from hexdag_lab.agents.llm.working.answer_calls import AnswerCalls
+from hexdag_lab.agents.llm.working.briefing_text import briefing_text
+from hexdag_lab.agents.llm.working.call_allowance import CallsLeft
+from hexdag_lab.agents.llm.working.note_reader import NoteReader
+from hexdag_lab.agents.llm.working.runs import Works
+from hexdag_lab.agents.llm.working.tool_loop import ANSWER_AGAIN
+from hexdag_lab.agents.models.answer_turns import AnswerTurn
+from hexdag_lab.agents.models.config import ModelQuestion
+from hexdag_lab.agents.prompts.context import framed_whole
+from hexdag_lab.agents.prompts.data_text import describe_inputs, shown_pictures_in
 from hexdag_lab.core.base.errors import NoRetry, SchemaError
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.secrets import masked_text, masked_words
@@ -32,13 +39,6 @@ from hexdag_lab.core.runs.computation import OLD_TRY_TOOL, TRY_TOOL, rows_digest
 from hexdag_lab.core.runs.inputs import names_no_input
 from hexdag_lab.core.runs.run import Tried
 from hexdag_lab.core.runs.sandbox import arguments_of
-from hexdag_lab.llm.asking import goal_text
-from hexdag_lab.llm.working.answer_calls import AnswerCalls
-from hexdag_lab.llm.working.briefing_text import briefing_text
-from hexdag_lab.llm.working.call_allowance import CallsLeft
-from hexdag_lab.llm.working.note_reader import NoteReader
-from hexdag_lab.llm.working.runs import Works
-from hexdag_lab.llm.working.tool_loop import ANSWER_AGAIN
 from hexdag_lab.worker.code_inputs import Secret
 from hexdag_lab.worker.context import context
 from hexdag_lab.worker.files.watch import note_sandbox_files

@@ -7,9 +7,9 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, ClassVar
 
+from hexdag_lab.agents.llm.working.runs import Works
 from hexdag_lab.core.dag.tasks import ESCAPED_INPUTS, TEXT
 from hexdag_lab.core.runs.sandbox import Sandbox
-from hexdag_lab.llm.working.runs import Works
 from hexdag_lab.serialization.column_digests import columns_digest
 from hexdag_lab.worker.context import context
 from hexdag_lab.worker.failures import ExplainedFailure

@@ -9,11 +9,11 @@ from __future__ import annotations
 import time
 from importlib.util import find_spec
 
-from hexdag_lab.agents.prompt_context import framed_whole
+from hexdag_lab.agents.llm.working.briefing_text import words_text
+from hexdag_lab.agents.prompts.context import framed_whole
 from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.dag.answer import CodeAnswer
 from hexdag_lab.core.runs.computation import AnswerAbove, SentBack
-from hexdag_lab.llm.working.briefing_text import words_text
 
 #: what a planner is told of such an agent, unless it has `does=`
 DOES = "Answers questions about data"

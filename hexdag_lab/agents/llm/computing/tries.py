@@ -14,9 +14,10 @@ from pydantic_ai import Tool
 from pydantic_ai.messages import ModelResponse
 from pydantic_ai.toolsets import FunctionToolset, ToolsetTool, WrapperToolset
 
-from hexdag_lab.agents.data_text import cut, pictures_in, value_text
-from hexdag_lab.agents.prompt_context import framed_whole
-from hexdag_lab.agents.shown_pictures import ShownPicture
+from hexdag_lab.agents.llm.working.tool_results import LabResult
+from hexdag_lab.agents.prompts.context import framed_whole
+from hexdag_lab.agents.prompts.data_text import cut, pictures_in, value_text
+from hexdag_lab.agents.prompts.shown_pictures import ShownPicture
 from hexdag_lab.core.base.codec import decode, encode
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.base.secrets import masked_text, masked_words
@@ -33,7 +34,6 @@ from hexdag_lab.core.machine.volatile import moment_of_try
 from hexdag_lab.core.runs.computation import PRESENT_CODE, TRY_TOOL, Computation, TryOutput
 from hexdag_lab.core.runs.files import NO_FILES, Files
 from hexdag_lab.core.runs.run import NodeState, Tried
-from hexdag_lab.llm.working.tool_results import LabResult
 from hexdag_lab.scores.metrics import numbers_to_json
 from hexdag_lab.serialization import stored, values
 from hexdag_lab.serialization.original import plain_original

@@ -7,31 +7,41 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Any, NamedTuple
 
-from hexdag_lab.agent_tools.case_text import bad_cases_text, prompts_text
-from hexdag_lab.agents.answers import (
-    MAX_STEPS,
-    MAX_STEPS_IN_PLAN,
-    MAX_TASKS_IN_PLAN,
-    WordsAnswer,
-    change_form,
+from hexdag_lab.agents.assistants.tools.case_text import bad_cases_text, prompts_text
+from hexdag_lab.agents.llm.asking import ask_about, goal_text, link_of
+from hexdag_lab.agents.llm.reading import (
+    described_inputs,
+    look_function,
+    preview_function,
+    results_read,
+    stages_read,
+    surroundings_text,
+    whole_results_text,
 )
-from hexdag_lab.agents.change_steps import change_of, in_own_names, new_names, objections
-from hexdag_lab.agents.model_config import (
+from hexdag_lab.agents.llm.whole_inputs import WholeInputs
+from hexdag_lab.agents.models.config import (
     Mind,
     ModelQuestion,
 )
-from hexdag_lab.agents.prompt_context import (
+from hexdag_lab.agents.prompts.change_steps import change_of, in_own_names, new_names, objections
+from hexdag_lab.agents.prompts.context import (
     PREVIEW,
     brief,
     framed,
     framed_lines,
     operation_doc,
 )
-from hexdag_lab.agents.review_text import actions_text, messages_text, words_of
-from hexdag_lab.agents.run_inputs import inputs_text
-from hexdag_lab.agents.signatures import operation_text
-from hexdag_lab.agents.task_operations import takers_text, task_operations
-from hexdag_lab.agents.whole_inputs import WholeInputs
+from hexdag_lab.agents.prompts.discussion import actions_text, messages_text, words_of
+from hexdag_lab.agents.prompts.forms import (
+    MAX_STEPS,
+    MAX_STEPS_IN_PLAN,
+    MAX_TASKS_IN_PLAN,
+    WordsAnswer,
+    change_form,
+)
+from hexdag_lab.agents.prompts.run_inputs import inputs_text
+from hexdag_lab.agents.prompts.signatures import operation_text
+from hexdag_lab.agents.prompts.task_operations import takers_text, task_operations
 from hexdag_lab.core.base.wording import spell_cost
 from hexdag_lab.core.dag.catalog import MAX_SHOWN, Operation, operation_of
 from hexdag_lab.core.dag.changeset import Changeset
@@ -41,16 +51,6 @@ from hexdag_lab.core.machine.proposals.lineage import came_too_late
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Request
 from hexdag_lab.core.proposals.turn import AgentTurn
-from hexdag_lab.llm.asking import ask_about, goal_text, link_of
-from hexdag_lab.llm.reading import (
-    described_inputs,
-    look_function,
-    preview_function,
-    results_read,
-    stages_read,
-    surroundings_text,
-    whole_results_text,
-)
 from hexdag_lab.runtime.agents.agent_runner import Context
 from hexdag_lab.runtime.agents.prompts import change_prompts, find_prompts
 from hexdag_lab.runtime.agents.stored_catalog import catalog_for

@@ -7,21 +7,29 @@ from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from typing import ClassVar
 
-from hexdag_lab.agent_tools.case_text import tested_text
-from hexdag_lab.agents.answers import (
+from hexdag_lab.agents.assistants.tools.case_text import tested_text
+from hexdag_lab.agents.llm.asking import GRACE
+from hexdag_lab.agents.llm.reading import (
+    RESULT_EVENTS,
+    matching_names,
+    planned_pattern,
+    stages_read,
+    watched_nodes,
+)
+from hexdag_lab.agents.models.config import (
+    Mind,
+)
+from hexdag_lab.agents.models.recordings import MOVED_ON, REVISION, NotRecorded
+from hexdag_lab.agents.prompts.context import (
+    framed,
+    with_shared_dependents,
+)
+from hexdag_lab.agents.prompts.discussion import own_proposal_text, words_of
+from hexdag_lab.agents.prompts.forms import (
     count_steps,
     fills_form,
     most_new,
 )
-from hexdag_lab.agents.model_config import (
-    Mind,
-)
-from hexdag_lab.agents.prompt_context import (
-    framed,
-    with_shared_dependents,
-)
-from hexdag_lab.agents.recordings import MOVED_ON, REVISION, NotRecorded
-from hexdag_lab.agents.review_text import own_proposal_text, words_of
 from hexdag_lab.core.base.secrets import masked_text
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.tasks import taker_of
@@ -31,14 +39,6 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.goal_check import MAX_GOAL_REASON
 from hexdag_lab.core.proposals.turn import AgentTurn
 from hexdag_lab.core.votes.agent import event_patterns
-from hexdag_lab.llm.asking import GRACE
-from hexdag_lab.llm.reading import (
-    RESULT_EVENTS,
-    matching_names,
-    planned_pattern,
-    stages_read,
-    watched_nodes,
-)
 from hexdag_lab.runtime.agents.agent_runner import Context
 from hexdag_lab.runtime.agents.watcher import Watcher
 

@@ -5,8 +5,8 @@ No recording is keyed by this text, since a note or a no may come at any moment.
 
 from __future__ import annotations
 
-from hexdag_lab.agents.prompt_context import framed
-from hexdag_lab.agents.review_text import words_of
+from hexdag_lab.agents.prompts.context import framed
+from hexdag_lab.agents.prompts.discussion import words_of
 from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.wording import shortened
 from hexdag_lab.core.machine.state import RunState

@@ -4,17 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from hexdag_lab.agents.model_config import (
+from hexdag_lab.agents.llm.asking import RULES
+from hexdag_lab.agents.models.config import (
     Mind,
 )
-from hexdag_lab.agents.task_operations import EXAMPLE_PLAN, HOW_TO_ADD_TASKS
+from hexdag_lab.agents.prompts.task_operations import EXAMPLE_PLAN, HOW_TO_ADD_TASKS
 from hexdag_lab.core.dag.catalog import Operation
 from hexdag_lab.core.dag.code.proposed_text.run_function import is_python_source
 from hexdag_lab.core.dag.tasks import is_task
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.goal_check import RESULT, RESULTS
 from hexdag_lab.core.proposals.turn import MAX_REPAIRS
-from hexdag_lab.llm.asking import RULES
 
 PROPOSE = f"""{RULES}
 You may propose one change of the graph, built from the operations of the form. Propose only what serves the goal within

@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from hexdag_lab.agents.prompt_context import diff_text, framed, framed_whole
-from hexdag_lab.agents.review_text import words_of
+from hexdag_lab.agents.prompts.context import diff_text, framed, framed_whole
+from hexdag_lab.agents.prompts.discussion import words_of
 from hexdag_lab.core.base.wording import shortened
 from hexdag_lab.core.machine.explain.title import title_of
 from hexdag_lab.core.machine.proposals.apply_proposal import why_and_check

@@ -17,8 +17,8 @@ from pydantic_ai import ApprovalRequired, CallDeferred, ModelRetry, RunContext, 
 from pydantic_ai.messages import ToolCallPart, ToolReturnPart
 from pydantic_ai.toolsets import ToolsetTool
 
-from hexdag_lab.agents.model_config import Mind
-from hexdag_lab.agents.whole_inputs import WholeInputs
+from hexdag_lab.agents.llm.whole_inputs import WholeInputs
+from hexdag_lab.agents.models.config import Mind
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.base.secrets import HIDDEN
 from hexdag_lab.core.runs.run import is_final

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from hexdag_lab.agents.prompt_context import framed_whole, without_tags
-from hexdag_lab.agents.whole_values import whole_text
+from hexdag_lab.agents.prompts.context import framed_whole, without_tags
+from hexdag_lab.agents.prompts.whole_values import whole_text
 from hexdag_lab.core.base.secrets import masked_text
 from hexdag_lab.core.runs.attempt import Briefing
 from hexdag_lab.core.runs.computation import AnswerAbove

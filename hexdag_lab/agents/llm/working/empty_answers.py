@@ -13,8 +13,8 @@ from typing import TypeGuard
 from pydantic_ai.messages import ModelMessage, ModelRequest, ModelResponse, UserPromptPart
 from pydantic_ai.models import ModelRequestParameters
 
-from hexdag_lab.agents.model_config import NoAnswer
-from hexdag_lab.agents.model_requests import FILTER_REASON
+from hexdag_lab.agents.models.config import NoAnswer
+from hexdag_lab.agents.models.requests import FILTER_REASON
 from hexdag_lab.core.base.wording import counted
 from hexdag_lab.core.runs.agent_calls import CallOutcome
 

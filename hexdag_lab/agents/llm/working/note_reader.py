@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from hexdag_lab.agents.prompt_context import framed_whole
+from hexdag_lab.agents.prompts.context import framed_whole
 from hexdag_lab.worker.context import RunContext
 
 NOTES_HEADING = "Notes on this step from the people you work for. Follow them; a later one overrides what came before:"

@@ -9,9 +9,9 @@ from pydantic_ai.models import Model, ModelRequestParameters
 from pydantic_ai.models.wrapper import WrapperModel
 from pydantic_ai.settings import ModelSettings
 
-from hexdag_lab.agents.model_client import ask
-from hexdag_lab.agents.model_config import Mind, ModelQuestion
-from hexdag_lab.agents.model_requests import ModelAttempt
+from hexdag_lab.agents.models.client import ask
+from hexdag_lab.agents.models.config import Mind, ModelQuestion
+from hexdag_lab.agents.models.requests import ModelAttempt
 
 from .empty_answers import EmptyAnswers, with_reasons
 from .sent_copy import SentCopy

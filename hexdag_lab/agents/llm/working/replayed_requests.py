@@ -27,10 +27,10 @@ from pydantic_ai.messages import (
 )
 from pydantic_ai.models import Model, ModelRequestParameters
 
-from hexdag_lab.agents.model_requests import LimitedModel, ModelAttempt, RecordingKey
+from hexdag_lab.agents.llm.asking import goal_text
+from hexdag_lab.agents.models.requests import LimitedModel, ModelAttempt, RecordingKey
 from hexdag_lab.core.runs.agent_calls import CallOutcome, receipt_of_call
 from hexdag_lab.core.runs.model_calls import FREE, AgentLimits, CallIntent
-from hexdag_lab.llm.asking import goal_text
 from hexdag_lab.model_calls.exchange import wait_async
 from hexdag_lab.model_calls.recorder import CallEnd
 from hexdag_lab.model_calls.request import ModelRequest

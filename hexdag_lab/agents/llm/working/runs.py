@@ -8,16 +8,16 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, get_type_hints
 
-from hexdag_lab.agents.model_config import (
+from hexdag_lab.agents.llm.asking import RULES, ask_about, goal_text
+from hexdag_lab.agents.llm.whole_inputs import WholeInputs
+from hexdag_lab.agents.models.config import (
     Mind,
     ModelQuestion,
 )
-from hexdag_lab.agents.whole_inputs import WholeInputs
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.dag.tasks import TEXT, do_task
 from hexdag_lab.core.runs.agent_calls import Call, CallOutcome
 from hexdag_lab.core.runs.attempt import Spending
-from hexdag_lab.llm.asking import RULES, ask_about, goal_text
 from hexdag_lab.worker.context import context as node_context
 from hexdag_lab.worker.reporter.agent_link import AgentLink
 from hexdag_lab.worker.surroundings.notices import warn_user

@@ -21,10 +21,10 @@ from pydantic_ai.messages import (
     UserPromptPart,
 )
 
-from hexdag_lab.agents.model_config import ContextFull, Endpoint
-from hexdag_lab.agents.model_requests import ModelAttempt
-from hexdag_lab.agents.shown_pictures import ShownPicture
-from hexdag_lab.agents.whole_inputs import LONGER_CONTEXT
+from hexdag_lab.agents.llm.whole_inputs import LONGER_CONTEXT
+from hexdag_lab.agents.models.config import ContextFull, Endpoint
+from hexdag_lab.agents.models.requests import ModelAttempt
+from hexdag_lab.agents.prompts.shown_pictures import ShownPicture
 from hexdag_lab.core.base.wording import counted, listed
 from hexdag_lab.worker.surroundings.notices import warn_user
 

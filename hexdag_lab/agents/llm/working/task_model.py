@@ -9,12 +9,12 @@ from pydantic_ai.messages import ModelMessage, ModelResponse, UserPromptPart
 from pydantic_ai.models import Model, ModelRequestParameters
 from pydantic_ai.settings import ModelSettings
 
-from hexdag_lab.agents.after_results import arranged_for
-from hexdag_lab.agents.model_client import first_answer, turn_key
-from hexdag_lab.agents.model_config import ContextFull, Endpoint, Mind, ModelQuestion, NoAnswer
-from hexdag_lab.agents.model_requests import LimitedModel, ModelAttempt, connected
-from hexdag_lab.agents.recordings import TapeQuestion
-from hexdag_lab.agents.whole_inputs import LONGER_CONTEXT
+from hexdag_lab.agents.llm.whole_inputs import LONGER_CONTEXT
+from hexdag_lab.agents.models.after_results import arranged_for
+from hexdag_lab.agents.models.client import first_answer, turn_key
+from hexdag_lab.agents.models.config import ContextFull, Endpoint, Mind, ModelQuestion, NoAnswer
+from hexdag_lab.agents.models.recordings import TapeQuestion
+from hexdag_lab.agents.models.requests import LimitedModel, ModelAttempt, connected
 from hexdag_lab.core.base.wording import counted
 from hexdag_lab.core.runs.agent_calls import CallOutcome
 from hexdag_lab.model_calls.recorder import current_recorder

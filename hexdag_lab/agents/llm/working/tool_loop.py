@@ -23,8 +23,8 @@ from pydantic_ai import (
 )
 from pydantic_ai.messages import ModelMessage, ModelRequest, UserPromptPart
 
-from hexdag_lab.agents.after_results import Reminder
-from hexdag_lab.agents.model_config import Mind, ModelQuestion, NoAnswer
+from hexdag_lab.agents.models.after_results import Reminder
+from hexdag_lab.agents.models.config import Mind, ModelQuestion, NoAnswer
 from hexdag_lab.core.runs.agent_calls import CallOutcome
 
 from .answer_calls import AnswerCalls

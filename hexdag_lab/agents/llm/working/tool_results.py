@@ -7,10 +7,10 @@ from typing import Any
 
 from pydantic_ai import ToolReturn
 
-from hexdag_lab.agents.model_config import ContextFull, Mind
-from hexdag_lab.agents.shown_pictures import ShownPicture
-from hexdag_lab.agents.whole_inputs import WholeInputs
-from hexdag_lab.agents.whole_values import MAX_CHARACTERS
+from hexdag_lab.agents.llm.whole_inputs import WholeInputs
+from hexdag_lab.agents.models.config import ContextFull, Mind
+from hexdag_lab.agents.prompts.shown_pictures import ShownPicture
+from hexdag_lab.agents.prompts.whole_values import MAX_CHARACTERS
 
 
 @dataclass(frozen=True)

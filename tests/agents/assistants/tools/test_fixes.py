@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agent_tools import tools
-from hexdag_lab.agent_tools.fixes import FIXES, why_of
-from hexdag_lab.agent_tools.toolbox import Toolbox
+from hexdag_lab.agents.assistants.tools import tools
+from hexdag_lab.agents.assistants.tools.fixes import FIXES, why_of
+from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
 from hexdag_lab.core.base.codec import decode, encode
 from tests.runtime.kit import until
 
@@ -59,7 +59,8 @@ ONLY_FOR_PEOPLE = (
     "lab/study/study.py::_started",
     "lab/study/study.py::table",
     "lab/study/wrong_rows.py::find_wrong_rows",  # tools catch its refusals, and pass on no fix
-    "lab/tools/",
+    "lab/admin/",
+    "lab/imported_graphs.py",
     "lab/trial_plans.py",
     "runtime/follower.py::_drain",
     "runtime/journal/export_import.py",
@@ -128,7 +129,7 @@ def without_fix_for_tools(source):
 @pytest.mark.slow
 def test_each_refusal_that_a_tool_can_meet_has_a_fix_for_tools():
     found = []
-    for part in ("core", "runtime", "lab", "agent_tools"):
+    for part in ("core", "runtime", "lab", "agents/assistants/tools"):
         for path in sorted((PACKAGE / part).rglob("*.py")):
             found += [f"{path.relative_to(PACKAGE)}::{name}" for name in without_fix_for_tools(path.read_text())]
     lacking = [place for place in found if not place.startswith(ONLY_FOR_PEOPLE)]

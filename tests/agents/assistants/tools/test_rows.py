@@ -13,8 +13,8 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab import mcp
-from hexdag_lab.agent_tools.node_text import NodePart
-from hexdag_lab.agent_tools.toolbox import Toolbox
+from hexdag_lab.agents.assistants.tools.node_text import NodePart
+from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
 from hexdag_lab.lab.agents.invitation import Guest
 from hexdag_lab.runtime.publish.run_view import RunView
 from hexdag_lab.serialization.preview import Preview

@@ -10,11 +10,11 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab import mcp
-from hexdag_lab.agent_tools import tools
-from hexdag_lab.agent_tools.pages import as_text
-from hexdag_lab.agent_tools.toolbox import Toolbox
+from hexdag_lab.agents.assistants.tools import tools
+from hexdag_lab.agents.assistants.tools.pages import as_text
+from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
 from hexdag_lab.core.base.limits import MOST_CALLS
-from tests.agent_tools.answers import ORDER, PNG, caller, outside_frames, pages
+from tests.agents.assistants.tools.answers import ORDER, PNG, caller, outside_frames, pages
 from tests.lab.study.conftest import DAG, FOREVER, improved, slope
 
 

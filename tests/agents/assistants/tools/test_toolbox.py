@@ -8,10 +8,10 @@ from itertools import accumulate
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agent_tools import toolbox as tools
-from hexdag_lab.agent_tools.outcome import outcome_of
-from hexdag_lab.agent_tools.toolbox import Toolbox
-from hexdag_lab.agents.prompt_context import tokens_of
+from hexdag_lab.agents.assistants.tools import toolbox as tools
+from hexdag_lab.agents.assistants.tools.outcome import outcome_of
+from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
+from hexdag_lab.agents.prompts.context import tokens_of
 from hexdag_lab.core.machine.evolve import evolve
 from hexdag_lab.core.machine.state import RunState
 from tests.agents.injection import FRAME, TEXTS

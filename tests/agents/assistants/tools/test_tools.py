@@ -9,12 +9,12 @@ import re
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agent_tools import tools
-from hexdag_lab.agent_tools.pages import page_of
-from hexdag_lab.agent_tools.toolbox import Toolbox
-from hexdag_lab.agents.prompt_context import framed, framed_lines
+from hexdag_lab.agents.assistants.tools import tools
+from hexdag_lab.agents.assistants.tools.pages import page_of
+from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
+from hexdag_lab.agents.prompts.context import framed, framed_lines
 from hexdag_lab.lab.lab import connection_of
-from tests.agent_tools.answers import PNG, caller, pages
+from tests.agents.assistants.tools.answers import PNG, caller, pages
 
 FACTOR, UNUSED, API_KEY = 10.0, 7, "sk-0123456789abcdef0123456789"
 TRIAL = "def trial(load):\n    return 1\n"

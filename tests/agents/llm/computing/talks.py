@@ -3,7 +3,7 @@
 from io import BytesIO
 
 import hexdag_lab as hx
-from tests.agents.computing.kit import sales_of
+from tests.agents.llm.computing.kit import sales_of
 
 
 def ask(lab, **inputs):

@@ -7,7 +7,7 @@ import warnings
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agents.prompt_context import node_line
+from hexdag_lab.agents.prompts.context import node_line
 from hexdag_lab.core.dag.code_change import same_graph
 from hexdag_lab.core.dag.tasks import task_of, tasks_for
 from hexdag_lab.core.machine import messages as ms

@@ -4,8 +4,8 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.views.model.finding import finding_of
-from tests.agents.computing.kit import APPROVE, COMPUTES, TOTAL, add_analyst, add_reviewer, python, sales_of
-from tests.agents.computing.voters import PATIENCE
+from tests.agents.llm.computing.kit import APPROVE, COMPUTES, TOTAL, add_analyst, add_reviewer, python, sales_of
+from tests.agents.llm.computing.voters import PATIENCE
 
 pytestmark = COMPUTES
 ABSTAIN = {"reason": "I cannot tell", "decision": "abstain"}

@@ -9,8 +9,8 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.testing.endpoint import Misbehaviour, ToolCall, in_turn
 from hexdag_lab.worker.sandbox.scratch import SandboxFault, Scratch
-from tests.agents.computing.kit import APPROVE, COMPUTES, TOTAL, add_analyst, add_reviewer, python, sales_of
-from tests.agents.computing.talks import ask, images_in, latest
+from tests.agents.llm.computing.kit import APPROVE, COMPUTES, TOTAL, add_analyst, add_reviewer, python, sales_of
+from tests.agents.llm.computing.talks import ask, images_in, latest
 from tests.runtime.kit import until
 
 pytestmark = [*COMPUTES, pytest.mark.filterwarnings("error::UserWarning")]

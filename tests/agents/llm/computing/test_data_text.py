@@ -7,7 +7,7 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from hexdag_lab.agents.data_text import MAX_DESCRIPTION, MAX_TEXT, describe_inputs, value_text
+from hexdag_lab.agents.prompts.data_text import MAX_DESCRIPTION, MAX_TEXT, describe_inputs, value_text
 
 KEY = "sk-proj-" + "a1B2" * 10
 
@@ -111,7 +111,7 @@ def test_a_key_is_masked_wherever_it_stands():
 @pytest.mark.process
 def test_another_process_writes_the_same_description():
     code = """import pandas as pd
-from hexdag_lab.agents.data_text import describe_inputs
+from hexdag_lab.agents.prompts.data_text import describe_inputs
 words = [str(number % 77) for number in range(30_000)]
 print(describe_inputs({"a": set("abcdef"), "b": object(), "c": pd.DataFrame({"w": words, "s": [set("xyz")] * 30_000})}))
 """

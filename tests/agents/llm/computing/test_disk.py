@@ -5,7 +5,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.testing.endpoint import ToolCall
-from tests.agents.computing.kit import COMPUTES, add_analyst, python, sales_of
+from tests.agents.llm.computing.kit import COMPUTES, add_analyst, python, sales_of
 from tests.cli.conftest import Shell
 from tests.lab.large_results import opened, url_of
 

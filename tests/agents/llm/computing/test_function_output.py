@@ -6,13 +6,13 @@ import re
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.agents.llm.computing import prompts
 from hexdag_lab.core.dag.code.proposed_text.answer_function import function_in
-from hexdag_lab.llm.computing import prompts
 from hexdag_lab.views.model.finding import finding_line, finding_of, proposed_finding
-from tests.agents.computing.answered import answered, question
-from tests.agents.computing.kit import COMPUTES, TOTAL, add_analyst, add_reviewer, python, sales_of
-from tests.agents.computing.sandbox_kit import called, scratch_of
-from tests.agents.computing.talks import ask, images_in
+from tests.agents.llm.computing.answered import answered, question
+from tests.agents.llm.computing.kit import COMPUTES, TOTAL, add_analyst, add_reviewer, python, sales_of
+from tests.agents.llm.computing.sandbox_kit import called, scratch_of
+from tests.agents.llm.computing.talks import ask, images_in
 
 pytestmark = COMPUTES
 PLT = "import matplotlib.pyplot as plt\n"

@@ -297,7 +297,7 @@ def test_a_library_from_pip_install_target_is_not_read_as_the_users_code(tmp_pat
         "names.share('run', {'__main__': {'tables': tables, 'Table': tables.Table}})\n"
         "print(take_value('sales', tables.Table()).digest, [part.text for part in names.of('run').values()])"
     )
-    variables = {**os.environ, "PYTHONPATH": os.pathsep.join([str(tmp_path), str(Path(__file__).parents[3])])}
+    variables = {**os.environ, "PYTHONPATH": os.pathsep.join([str(tmp_path), str(Path(__file__).parents[4])])}
     before = subprocess.check_output([sys.executable, "-B", "-c", program], env=variables)
 
     (tmp_path / "tables.py").write_text("class Table:\n    def rows(self):\n        return 22\n")

@@ -10,7 +10,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.testing.endpoint import ScriptedEndpoint
 from tests.agents import local_model
-from tests.agents.computing.kit import COMPUTES, TOTAL, python, sales_of
+from tests.agents.llm.computing.kit import COMPUTES, TOTAL, python, sales_of
 from tests.agents.local_model import TOOL_MODEL
 
 CALLS = 4

@@ -3,9 +3,9 @@
 import pytest
 
 import hexdag_lab as hx
-from tests.agents.computing.kit import add_analyst
-from tests.agents.computing.sandbox_kit import PATIENCE
 from tests.agents.conftest import NEEDS_MODELS
+from tests.agents.llm.computing.kit import add_analyst
+from tests.agents.llm.computing.sandbox_kit import PATIENCE
 
 pytestmark = NEEDS_MODELS
 

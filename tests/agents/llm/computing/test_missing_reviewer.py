@@ -10,8 +10,8 @@ from hexdag_lab.testing.endpoint import Misbehaviour
 from hexdag_lab.views.model.decision import decision
 from hexdag_lab.views.model.finding import finding_of
 from hexdag_lab.views.model.question_cell import question_cell
-from tests.agents.computing.kit import APPROVE, COMPUTES, add_analyst, add_reviewer, sales_of
-from tests.agents.computing.voters import PATIENCE, answers_of, ask, results_of, total_times, voter, waiting_for
+from tests.agents.llm.computing.kit import APPROVE, COMPUTES, add_analyst, add_reviewer, sales_of
+from tests.agents.llm.computing.voters import PATIENCE, answers_of, ask, results_of, total_times, voter, waiting_for
 from tests.runtime.kit import until
 
 pytestmark = [*COMPUTES, pytest.mark.filterwarnings("ignore:.*(failed to vote|suspended)")]

@@ -111,7 +111,7 @@ def test_an_edit_that_could_not_be_called_is_refused(lab, serve, code, error):
 
 
 def test_an_assistants_edit_needs_a_person_and_stays_in_the_answer(lab, serve):
-    from hexdag_lab.agent_tools.toolbox import Toolbox
+    from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
 
     lab.add_agent(hx.Agent("claude"))
     run, _ = answered(lab, serve)

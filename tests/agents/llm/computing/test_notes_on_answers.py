@@ -5,13 +5,13 @@ import threading
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.llm.computing.prompts import NOTE_IS_REMOVED
-from hexdag_lab.llm.working.note_reader import QUESTION_IS_NEWER
+from hexdag_lab.agents.llm.computing.prompts import NOTE_IS_REMOVED
+from hexdag_lab.agents.llm.working.note_reader import QUESTION_IS_NEWER
 from hexdag_lab.testing.endpoint import Misbehaviour, ToolCall, in_turn
 from hexdag_lab.views.model.finding import finding_line, finding_of
 from hexdag_lab.views.render.finding import finding_html, finding_text
 from hexdag_lab.views.session.reports import report_of
-from tests.agents.clerks import Desk
+from tests.agents.llm.working.clerks import Desk
 from tests.runtime.kit import open_gate, pass_gate, until
 from tests.views.reports import everything_in
 

@@ -9,7 +9,7 @@ from traitlets.config import Config
 
 import hexdag_lab as hx
 from hexdag_lab.lab.notebook.taken_answers import take_answer
-from tests.agents.computing.kit import COMPUTES, add_analyst, python, sales_of
+from tests.agents.llm.computing.kit import COMPUTES, add_analyst, python, sales_of
 
 FACTS = """import collections
 from typing import NamedTuple

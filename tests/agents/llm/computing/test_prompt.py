@@ -8,8 +8,8 @@ from pydantic import BaseModel
 
 import hexdag_lab as hx
 from hexdag_lab.testing.endpoint import Misbehaviour, in_turn
-from tests.agents.computing.kit import COMPUTES, TOTAL, add_analyst, python, sales_of
-from tests.agents.computing.talks import ask, chart, images_in
+from tests.agents.llm.computing.kit import COMPUTES, TOTAL, add_analyst, python, sales_of
+from tests.agents.llm.computing.talks import ask, chart, images_in
 
 pytestmark = COMPUTES
 KEY = "sk-proj-" + "a1B2" * 10

@@ -6,8 +6,8 @@ from itertools import pairwise
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.llm.computing.prompts import LAST_CALL
-from tests.agents.computing.kit import APPROVE, COMPUTES, TOTAL, sales_of
+from hexdag_lab.agents.llm.computing.prompts import LAST_CALL
+from tests.agents.llm.computing.kit import APPROVE, COMPUTES, TOTAL, sales_of
 from tests.agents.strict_provider import Fail, Say, StrictProvider, digest
 from tests.agents.writers import CLAUDE, GEMINI, GPT, in_order
 

@@ -7,7 +7,7 @@ import sys
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agent_tools.toolbox import Toolbox
+from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
 from hexdag_lab.core.machine.explain.answers import NOT_COMPUTED, NOT_REVIEWED
 from hexdag_lab.views.model.decision import decision
 from hexdag_lab.views.model.node_panel import node_panel

@@ -3,8 +3,8 @@
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.llm import answer_vote
-from hexdag_lab.llm.computing import prompts
+from hexdag_lab.agents.llm import answer_vote
+from hexdag_lab.agents.llm.computing import prompts
 from hexdag_lab.testing.endpoint import ToolCall
 
 from .kit import COMPUTES, TOTAL, add_analyst, add_reviewer, python, sales_of

@@ -4,7 +4,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.views.model.run_panel import header
-from tests.agents.computing.kit import COMPUTES, TOTAL, add_analyst, python, sales_of
+from tests.agents.llm.computing.kit import COMPUTES, TOTAL, add_analyst, python, sales_of
 from tests.runtime.kit import until
 from tests.views.screens import Screen
 

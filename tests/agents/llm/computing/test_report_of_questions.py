@@ -5,7 +5,7 @@ from contextlib import suppress
 import pytest
 
 import hexdag_lab as hx
-from tests.agents.computing.kit import COMPUTES, TOTAL, add_analyst, add_reviewer, python, sales_of
+from tests.agents.llm.computing.kit import COMPUTES, TOTAL, add_analyst, add_reviewer, python, sales_of
 from tests.views.reports import assert_in_order, everything_in, text_of
 
 pytestmark = [*COMPUTES, pytest.mark.slow]

@@ -11,8 +11,8 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.base.errors import SchemaError
-from tests.agents.computing.kit import COMPUTES
-from tests.agents.computing.sandbox_kit import called
+from tests.agents.llm.computing.kit import COMPUTES
+from tests.agents.llm.computing.sandbox_kit import called
 
 IMPORTS = """
 import collections, dataclasses, datetime, decimal, enum, fractions

@@ -3,7 +3,7 @@
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.llm.computing import prompts
+from hexdag_lab.agents.llm.computing import prompts
 from hexdag_lab.testing.endpoint import ToolCall
 from tests.runtime.kit import executions, ran
 

@@ -11,8 +11,8 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.testing.endpoint import ScriptedEndpoint
-from tests.agents.computing.kit import COMPUTES, sales_of
-from tests.agents.computing.sandbox_kit import PATIENCE, called, sandbox_processes, scratch_of
+from tests.agents.llm.computing.kit import COMPUTES, sales_of
+from tests.agents.llm.computing.sandbox_kit import PATIENCE, called, sandbox_processes, scratch_of
 from tests.runtime.kit import until
 
 pytestmark = [*COMPUTES, pytest.mark.slow]

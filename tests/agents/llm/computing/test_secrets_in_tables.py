@@ -4,7 +4,7 @@ import pandas as pd
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agents.data_text import describe_inputs
+from hexdag_lab.agents.prompts.data_text import describe_inputs
 from hexdag_lab.lab.notebook.question_values import take_value
 from hexdag_lab.serialization.data_values import CHUNK, SecretPlace, secret_place
 

@@ -5,7 +5,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.lab.notebook.taken_answers import take_answer
-from tests.agents.computing.kit import COMPUTES, add_analyst, python, sales_of
+from tests.agents.llm.computing.kit import COMPUTES, add_analyst, python, sales_of
 
 pytestmark = [*COMPUTES, pytest.mark.slow]
 TOTAL = """import pandas as pd

@@ -7,8 +7,8 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from hexdag_lab.agents import table_summaries
-from hexdag_lab.agents.data_text import cut, describe_inputs, value_text
+from hexdag_lab.agents.prompts import table_summaries
+from hexdag_lab.agents.prompts.data_text import cut, describe_inputs, value_text
 
 ROWS = 30_000
 

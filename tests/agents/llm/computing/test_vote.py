@@ -8,8 +8,8 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.core.machine.proposals.answer_reviews import approved_answer
 from hexdag_lab.core.machine.proposals.outcomes import lessons
-from tests.agents.computing.kit import APPROVE, COMPUTES, add_analyst, add_reviewer, python, sales_of
-from tests.agents.computing.voters import PATIENCE, answers_of, ask, results_of, total_times, voter, waiting_for
+from tests.agents.llm.computing.kit import APPROVE, COMPUTES, add_analyst, add_reviewer, python, sales_of
+from tests.agents.llm.computing.voters import PATIENCE, answers_of, ask, results_of, total_times, voter, waiting_for
 
 pytestmark = [*COMPUTES, pytest.mark.slow]
 CHART = """import matplotlib.pyplot as plt

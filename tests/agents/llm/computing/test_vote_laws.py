@@ -13,10 +13,10 @@ from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.proposals.answers import is_answer
 from hexdag_lab.core.runs.run import NodeState, Tried
-from hexdag_lab.lab.tools.storage_admin import audit
+from hexdag_lab.lab.admin.storage_admin import audit
 from hexdag_lab.testing.endpoint import in_turn
-from tests.agents.computing.kit import APPROVE, COMPUTES, add_analyst
-from tests.agents.computing.voters import PATIENCE, answers_of, ask, results_of, total_times, voter, waiting_for
+from tests.agents.llm.computing.kit import APPROVE, COMPUTES, add_analyst
+from tests.agents.llm.computing.voters import PATIENCE, answers_of, ask, results_of, total_times, voter, waiting_for
 
 pytestmark = [*COMPUTES, pytest.mark.slow]
 OTHER_CODE = "def answer(sales):\n    return -1\n"
@@ -108,7 +108,7 @@ def test_the_audit_finds_nothing_in_a_run_with_answers_and_a_note_of_the_check(s
 KILLED_LEADER = """
 import os, signal, sys
 import hexdag_lab as hx
-from tests.agents.computing.voters import ask, waiting_for
+from tests.agents.llm.computing.voters import ask, waiting_for
 
 store, analyst, reviewer = sys.argv[1:]
 lab = hx.Lab(pool="inline", store=store, owner="dana", policy=hx.Majority() & hx.HumanApproval())

@@ -8,7 +8,7 @@ import hexdag_lab as hx
 from hexdag_lab.core.machine.explain.answers import NOT_COMPUTED, NOT_REVIEWED
 from hexdag_lab.views.model.answer_card import answer_facts
 from hexdag_lab.views.model.finding import finding_line, finding_of
-from tests.agents.computing.kit import APPROVE, COMPUTES, TOTAL, add_analyst, add_reviewer, python, sales_of
+from tests.agents.llm.computing.kit import APPROVE, COMPUTES, TOTAL, add_analyst, add_reviewer, python, sales_of
 
 pytestmark = COMPUTES
 GUESS = "About 1,200 units were sold."

@@ -7,8 +7,8 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.worker.sandbox import confine
-from tests.agents.computing.kit import COMPUTES, TOTAL, add_analyst, python, sales_of
-from tests.agents.computing.sandbox_kit import PATIENCE
+from tests.agents.llm.computing.kit import COMPUTES, TOTAL, add_analyst, python, sales_of
+from tests.agents.llm.computing.sandbox_kit import PATIENCE
 from tests.runtime.kit import alive, until
 
 pytestmark = [*COMPUTES, pytest.mark.slow]

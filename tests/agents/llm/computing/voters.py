@@ -2,7 +2,7 @@
 
 import hexdag_lab as hx
 from hexdag_lab.core.machine.invariants import violations
-from tests.agents.computing.kit import python, sales_of
+from tests.agents.llm.computing.kit import python, sales_of
 from tests.runtime.kit import until
 
 PATIENCE = 120

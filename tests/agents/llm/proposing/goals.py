@@ -1,7 +1,7 @@
 """Ten goals for a planner, each with the result that meets it.
 
-`python -m tests.agents.planning.goals FOLDER [GOAL…]` plays the answers in FOLDER/GOAL-N.answer.json, and writes the
-first request of each goal that has none to FOLDER/GOAL-N.prompt.txt, for a model that sees nothing else.
+`python -m tests.agents.llm.proposing.goals FOLDER [GOAL…]` plays the answers in FOLDER/GOAL-N.answer.json, and writes
+the first request of each goal that has none to FOLDER/GOAL-N.prompt.txt, for a model that sees nothing else.
 """
 
 import json

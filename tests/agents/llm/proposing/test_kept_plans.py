@@ -7,8 +7,7 @@ import runpy
 import pytest
 
 import hexdag_lab as hx
-
-from .conftest import NEEDS_MODELS
+from tests.agents.conftest import NEEDS_MODELS
 
 pytestmark = [NEEDS_MODELS, pytest.mark.slow, pytest.mark.filterwarnings("ignore:translate is defined in")]
 GOAL = 'A """catalogue""" for climbers\\ in Zürich.\nIt\'s "short"'

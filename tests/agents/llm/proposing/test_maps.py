@@ -7,8 +7,7 @@ import asyncio
 import pytest
 
 import hexdag_lab as hx
-
-from .conftest import NEEDS_MODELS, Serve
+from tests.agents.conftest import NEEDS_MODELS, Serve
 
 
 def papers() -> list[str]:

@@ -6,7 +6,7 @@ import re
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.llm.proposing.people_text import notes_and_noes_text
+from hexdag_lab.agents.llm.proposing.people_text import notes_and_noes_text
 from tests.agents.conftest import NEEDS_MODELS
 from tests.tools.desk import ME, PATIENCE, request
 

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agents.answers import fills_form
+from hexdag_lab.agents.prompts.forms import fills_form
 from hexdag_lab.testing.endpoint import Misbehaviour
 from tests.agents.conftest import NEEDS_MODELS, Serve
 from tests.runtime.kit import PATIENCE, open_gate, pass_gate, until

@@ -7,7 +7,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.testing.endpoint import Misbehaviour, in_turn
 from tests.agents.conftest import NEEDS_MODELS
-from tests.agents.planning.steps import add, set_param
+from tests.agents.llm.proposing.steps import add, set_param
 from tests.runtime.kit import until
 
 from .catalogs import RESEARCH, search, write

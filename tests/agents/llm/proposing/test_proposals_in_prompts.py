@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.agents.llm.proposing.proposals_text import open_changes_text, own_proposals_text
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.votes.agent import Seat
-from hexdag_lab.llm.proposing.proposals_text import open_changes_text, own_proposals_text
 from hexdag_lab.testing.endpoint import in_turn
 from tests.agents.conftest import NEEDS_MODELS, Serve
 from tests.core.machine.diary import Diary, spec

@@ -6,11 +6,11 @@ import pytest
 from pydantic import BaseModel, Field, TypeAdapter, ValidationError
 
 import hexdag_lab as hx
-from hexdag_lab.agents.answers import change_form, change_of
-from hexdag_lab.agents.portable_schema import portable
-from hexdag_lab.agents.run_inputs import RunInput
+from hexdag_lab.agents.prompts.forms import change_form, change_of
+from hexdag_lab.agents.prompts.portable_schema import portable
+from hexdag_lab.agents.prompts.run_inputs import RunInput
 from tests.agents.conftest import NEEDS_MODELS
-from tests.agents.planning.steps import add, set_param
+from tests.agents.llm.proposing.steps import add, set_param
 
 from .catalogs import RESEARCH, SALES, SUPPORT
 

@@ -9,7 +9,7 @@ from fastmcp.client.transports import StdioTransport
 from pydantic_ai.mcp import MCPToolset
 
 import hexdag_lab as hx
-from tests.agents.mcp_shop_server import server
+from tests.agents.llm.working.mcp_shop_server import server
 
 SERVER = str(Path(__file__).with_name("mcp_shop_server.py"))
 

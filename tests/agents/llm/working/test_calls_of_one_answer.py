@@ -6,8 +6,8 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.testing.endpoint import ToolCall, in_turn
-from tests.agents.clerks import BALANCE, LOG, MAIL, PAY, Desk, clerk, refund, requests, told
 from tests.agents.conftest import NEEDS_MODELS
+from tests.agents.llm.working.clerks import BALANCE, LOG, MAIL, PAY, Desk, clerk, refund, requests, told
 from tests.runtime.kit import until
 
 pytestmark = NEEDS_MODELS

@@ -4,8 +4,8 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.testing.endpoint import ToolCall, in_turn
-from tests.agents.clerks import BALANCE, LOG, MAIL, PAY, Desk, requests, told
 from tests.agents.conftest import NEEDS_MODELS
+from tests.agents.llm.working.clerks import BALANCE, LOG, MAIL, PAY, Desk, requests, told
 
 pytestmark = [NEEDS_MODELS, pytest.mark.slow]
 TASK = hx.Dag.of(hx.task("clerk", "Refund Ann.", title="Refund"))

@@ -5,7 +5,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.testing.endpoint import Misbehaviour, ToolCall, in_turn
 from tests.agents.conftest import NEEDS_MODELS
-from tests.agents.tool_users import Offer, researcher, shop, started
+from tests.agents.llm.working.tool_users import Offer, researcher, shop, started
 
 pytestmark = NEEDS_MODELS
 
@@ -103,7 +103,7 @@ def test_a_model_that_writes_its_call_as_text_is_told_so(serve, tmp_path, pool):
     ids=lambda value: str(value)[:30],
 )
 def test_only_a_text_with_nothing_but_calls_of_its_own_tools_is_a_written_call(text, is_call):
-    from hexdag_lab.llm.working.empty_answers import is_written_call
+    from hexdag_lab.agents.llm.working.empty_answers import is_written_call
 
     assert is_written_call(text, {"search"}) is is_call
 

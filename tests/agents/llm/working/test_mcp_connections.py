@@ -12,7 +12,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.testing.endpoint import ToolCall
 from tests.agents.conftest import NEEDS_MODELS
-from tests.agents.tool_users import researcher, started
+from tests.agents.llm.working.tool_users import researcher, started
 from tests.runtime.kit import alive, until
 
 pytestmark = [NEEDS_MODELS, pytest.mark.slow, pytest.mark.process]
@@ -24,7 +24,7 @@ ANSWERS = {"aero": "Aero costs 4000", "terra": "Terra costs 5000"}
 @pytest.fixture
 def shops():
     pytest.importorskip("fastmcp")
-    from tests.agents import mcp_shop
+    from tests.agents.llm.working import mcp_shop
 
     return mcp_shop
 

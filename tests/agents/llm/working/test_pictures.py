@@ -9,11 +9,11 @@ from io import BytesIO
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agents.shown_pictures import MAX_BYTES, MAX_SIDE, ShownPicture
+from hexdag_lab.agents.prompts.shown_pictures import MAX_BYTES, MAX_SIDE, ShownPicture
 from hexdag_lab.testing.endpoint import Misbehaviour, ToolCall, in_turn
 from hexdag_lab.views.model.conversation import ConversationPage
 from tests.agents.conftest import NEEDS_MODELS
-from tests.agents.tool_users import researcher, started
+from tests.agents.llm.working.tool_users import researcher, started
 
 pytestmark = NEEDS_MODELS
 

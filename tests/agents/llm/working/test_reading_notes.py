@@ -7,7 +7,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.testing.endpoint import ToolCall
 from tests.agents.conftest import NEEDS_MODELS
-from tests.agents.tool_users import Offer, buyer, researcher, searching, shop, started
+from tests.agents.llm.working.tool_users import Offer, buyer, researcher, searching, shop, started
 from tests.runtime.kit import executions, open_gate, pass_gate, until
 
 pytestmark = NEEDS_MODELS

@@ -8,8 +8,8 @@ import pytest
 
 import hexdag_lab as hx
 from tests.agents.conftest import NEEDS_MODELS
+from tests.agents.llm.working.tool_users import started
 from tests.agents.strict_provider import Fail, Say, StrictProvider
-from tests.agents.tool_users import started
 
 MODELS = ["openai:gpt-6.1-terra", "openai-chat:gpt-4o", "anthropic:claude-sonnet-5-6", "google:gemini-3.8-flash"]
 REFUSALS = {

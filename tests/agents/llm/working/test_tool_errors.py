@@ -6,8 +6,8 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.testing.endpoint import ToolCall, in_turn
-from tests.agents.clerks import BALANCE, PAY, Desk, clerk, refund, told
 from tests.agents.conftest import NEEDS_MODELS
+from tests.agents.llm.working.clerks import BALANCE, PAY, Desk, clerk, refund, told
 
 pytestmark = NEEDS_MODELS
 

@@ -8,7 +8,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.testing.endpoint import Misbehaviour, ToolCall, in_turn
 from tests.agents.conftest import NEEDS_MODELS
-from tests.agents.tool_users import TASK, Offer, buyer, researcher, searching, shop, started
+from tests.agents.llm.working.tool_users import TASK, Offer, buyer, researcher, searching, shop, started
 from tests.runtime.kit import executions, until
 
 pytestmark = NEEDS_MODELS

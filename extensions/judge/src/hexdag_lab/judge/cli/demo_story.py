@@ -10,7 +10,7 @@ from pathlib import Path
 from rich.console import Console
 
 from hexdag_lab.agents import Agent
-from hexdag_lab.agents.model_config import Endpoint
+from hexdag_lab.agents.models.config import Endpoint
 from hexdag_lab.cli.demo_ending import free_run_id, offer_dashboard, program, say_where_the_lab_is
 from hexdag_lab.cli.demo_pager import DemoPager
 from hexdag_lab.cli.parser import screen
@@ -67,7 +67,7 @@ def run_demo(options: argparse.Namespace, model: Endpoint | None) -> None:
 
 def _modeller(model: Endpoint) -> Agent:
     """Return the demo's model agent. Raises if the model's package or key is missing."""
-    from hexdag_lab.llm import LLMAgent
+    from hexdag_lab.agents.llm import LLMAgent
 
     return LLMAgent(
         "modeller",

@@ -17,13 +17,13 @@ from rich.console import Console
 from rich.text import Text
 
 from hexdag_lab.agents import Agent, name_of
+from hexdag_lab.agents.assistants.command.agent import CommandExperiments
 from hexdag_lab.cli.follow import WORDS
 from hexdag_lab.cli.follow_study import follow_study, say_detached
 from hexdag_lab.cli.named_agents import named_reviewers
 from hexdag_lab.cli.parser import improving_lab, must_exist, screen
 from hexdag_lab.cli.questions import is_yes, typed_answer
 from hexdag_lab.cli.study_limits import ADD_AGAIN, advice_on_limits, asks_for_other_limits, is_short_search
-from hexdag_lab.command_agents.agent import CommandExperiments
 from hexdag_lab.core.base.errors import LabInUse, Refused
 from hexdag_lab.core.base.safe_text import safe, safe_line
 from hexdag_lab.core.base.wording import listed, span

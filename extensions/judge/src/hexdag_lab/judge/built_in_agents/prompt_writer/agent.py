@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from hexdag_lab.agents import Agent
-from hexdag_lab.agents.model_config import Endpoint
+from hexdag_lab.agents.models.config import Endpoint
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.runs.model_calls import ModelRoute

@@ -10,7 +10,7 @@ from dataclasses import replace
 from fractions import Fraction
 from urllib.parse import urlsplit
 
-from hexdag_lab.agents.model_config import Endpoint
+from hexdag_lab.agents.models.config import Endpoint
 from hexdag_lab.core.base.codec import encode
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.dag.code.source.text_nodes import full_source
