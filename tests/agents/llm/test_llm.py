@@ -287,6 +287,11 @@ def test_a_missing_key_or_package_is_named_when_the_agent_is_made(
     monkeypatch.delenv("OPENAI_API_KEY", raising=False)
     monkeypatch.delenv("OPENAI_BASE_URL", raising=False)
     monkeypatch.setitem(sys.modules, "anthropic", None)
+    for module in (
+        "pydantic_ai.providers.anthropic",
+        "pydantic_ai.models.anthropic",
+    ):  # a test may have loaded it
+        monkeypatch.delitem(sys.modules, module, raising=False)
     with pytest.raises(error, match=sentence):
         hx.LLMAgent("reviewer", **options)
     with pytest.warns(UserWarning, match=sentence):

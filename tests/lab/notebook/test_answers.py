@@ -48,7 +48,7 @@ def test_new_data_and_new_options_run_the_code_without_a_model(notebook, server,
     run_all(notebook, server, question)
     notebook.cell(SALES.replace("3", "7"), "sales")
     assert notebook.get("answer.result(120)") == 10
-    assert "earlier data" in notebook.read("run.explanation('answer')")[1]
+    assert "earlier data" in notebook.get("run.explanation('answer')")
     notebook.cell(SALES, "sales")
     notebook.cell(question.replace("name=", "retries=1, name=").replace("agent=", "retries=1, agent="), "question")
     assert notebook.get("answer.result(120), run.explanation('answer')") == (6, "Six.")

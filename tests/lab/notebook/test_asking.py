@@ -159,7 +159,7 @@ def test_new_data_runs_the_code_here_and_below_however_long_that_takes(asking):
     asking.cells("run = lab.live().follow(repeat=0)", TOTAL, DOUBLE, "double.result()", "sales = [5, 5]", TOTAL)
     wait_until(asking, lambda state: state.resting)
     assert asking.get("run.results()") == {"total": 10, "double": 20}
-    assert ("earlier data" in asking.read("total.explanation()")[1], asking.team.calls) == (True, 4)
+    assert ("earlier data" in asking.get("total.explanation()"), asking.team.calls) == (True, 4)
 
 
 def test_a_slow_node_below_a_question_is_only_marked(asking):

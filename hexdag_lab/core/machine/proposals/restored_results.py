@@ -5,6 +5,7 @@ from __future__ import annotations
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.machine.execution.pruning import is_pruned
 from hexdag_lab.core.machine.state import RunState, Version
+from hexdag_lab.core.machine.volatile import has_same_result
 from hexdag_lab.core.runs.inputs import differing, inputs_after, readers
 
 
@@ -59,6 +60,8 @@ def _has_other_value(
         return True
     if now is None or name in change.results or name in change.nodes:  # it runs again
         return is_made_differently
+    if has_same_result(state, version, name):  # perhaps with its rows in another order
+        return False
     if then.in_pool or now.in_pool or is_pruned(then):  # references to the same value differ by where it is
         return (now.fence, now.set_by) != (then.fence, then.set_by)
     return now.result != then.result

@@ -66,7 +66,7 @@ def test_a_question_ends_in_code_in_words_or_in_a_clear_error(lab, url):
     assert not run.state.open
     if run.status == "FAILED":
         assert run.state.nodes["answer"].failure.kind == "NoAnswer"
-    elif run.dag.nodes["answer"].answer is None:
+    elif not run.dag.nodes["answer"].answer_code:
         assert run.explanation("answer") == run.result("answer")
     else:
         assert "def answer(" in run.source("answer")

@@ -4,6 +4,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.agents.llm.computing import prompts
+from hexdag_lab.lab.question import QuestionHandle
 from hexdag_lab.testing.endpoint import ToolCall
 from tests.runtime.kit import executions, ran
 
@@ -36,17 +37,22 @@ def sent_back(serve, tmp_path, monkeypatch):
             run = lab.attach(run.id)
             run.wait_for_inbox(60)[0].vote("dana", "request_changes", "add the units up")
             (request,) = run.wait_for_inbox(60)
-            return request.proposed_answer and request.proposed_answer.words, analyst.asked, executions(witness)
+            if isinstance(request, QuestionHandle):  # the new conversation has other steps before the same action
+                assert request.text.startswith("Was mail(text='hello') done?")
+                request.answer("dana", "it was done")
+                (request,) = run.wait_for_inbox(60)
+            return request, analyst.asked, executions(tmp_path / "witness")
 
     return send_back
 
 
 def test_the_new_conversation_has_the_objections_and_repeats_no_action(sent_back):
-    words, asked, mails = sent_back(ToolCall("mail", {"text": "hello"}), python(TOTAL), "Six.")
+    request, asked, mails = sent_back(ToolCall("mail", {"text": "hello"}), python(TOTAL), "Six.")
+    words = request.proposed_answer.words
     assert (words, mails) == ("Six.", {"hello": 1})
     assert "add the units up" in asked[3].body["messages"][-1]["content"]
 
 
 def test_an_action_in_other_words_waits_for_a_person(sent_back):
-    words, _, mails = sent_back(ToolCall("mail", {"text": "good day"}))
-    assert (words, mails) == (None, {"hello": 1})
+    request, _, mails = sent_back(ToolCall("mail", {"text": "good day"}))
+    assert (request.proposed_answer, mails) == (None, {"hello": 1})
