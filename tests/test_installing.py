@@ -73,7 +73,9 @@ def test_a_plain_installation_works_without_the_judge(source: str, home: Path, t
     assert not installed & {"hexdag-lab-judge", "optuna", "scikit-learn"}
     check_extension(programs, home)
     check_first_plot(programs, home)
-    assert "Verdict: better" in output_of(programs, home, "demo", "research", "--yes", "--pool", "inline")
+    text = output_of(programs, home, "demo", "research", "--yes", "--pool", "inline")
+    assert "Verdict: better" in text
+    assert "demo notebook" not in text
     check_dashboard(programs, home)
 
 

@@ -23,6 +23,7 @@ from hexdag_lab.core.runs.run import RunStatus
 from hexdag_lab.demo import recording, research, team
 from hexdag_lab.demo.chat import check_model
 from hexdag_lab.lab import Lab, Run
+from hexdag_lab.support.judge_registry import has_judge
 from hexdag_lab.views.model.wording import clean
 from hexdag_lab.views.render import terminal
 from hexdag_lab.views.render.terminal import VERDICT_STYLES, print_diff, say
@@ -109,9 +110,11 @@ def _introduce(pager: DemoPager, address: str, model: Endpoint | None) -> None:
 
 
 def _say_what_is_next(options: argparse.Namespace, console: Console) -> None:
-    command = program("hexdag-lab")
-    console.print(f"\nTo see a notebook checked and improved: {command} demo notebook", soft_wrap=True)
-    console.print(f"To judge your own prompt or model: {command} check FILE", soft_wrap=True)
+    console.print()
+    if has_judge():
+        command = program("hexdag-lab")
+        console.print(f"To see a notebook checked and improved: {command} demo notebook", soft_wrap=True)
+        console.print(f"To judge your own prompt or model: {command} check FILE", soft_wrap=True)
     say_where_the_lab_is(options.store, console, has_dashboard=False)
 
 
