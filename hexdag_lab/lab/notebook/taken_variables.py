@@ -25,7 +25,7 @@ class TakenVariables:
 
     def __init__(self, shell: InteractiveShell) -> None:
         self._namespace = shell.user_ns
-        self._as_python = shell.transform_cell
+        self._shell = shell
         self._readings: dict[str, _Reading | None] = {}  # None once a cell has changed the variable
 
     def note_taken(self, values: Mapping[str, ValueRef]) -> bool:
@@ -46,7 +46,7 @@ class TakenVariables:
 
     def _changed_in_place(self, text: str) -> set[str]:
         try:
-            statements = ast.parse(self._as_python(text)).body
+            statements = ast.parse(self._shell.transform_cell(text)).body
         except SyntaxError:  # the cell has not run
             return set()
         return {name for statement in statements for name in changed_by(statement)}

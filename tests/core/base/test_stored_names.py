@@ -10,8 +10,10 @@ from pathlib import Path
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.core.base.codec import encode
 from hexdag_lab.core.base.stored_names import STORED_NAMES, name_in_digests
 from hexdag_lab.core.dag.code.identity.function_code import code_of
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.pickling.pickler import loads
 from hexdag_lab.pickling.stored_pickles import load_stored
 from hexdag_lab.scores import score as scores
@@ -132,3 +134,7 @@ def test_stored_bytes_are_unpickled_only_through_the_table():
         if "pickle" in source and any(map(unpickles_by_itself, ast.walk(ast.parse(source))))
     }
     assert readers == OTHER_UNPICKLERS.keys() & sources.keys(), "read stored bytes with `load_stored`"
+
+
+def test_a_renamed_class_is_stored_under_its_released_tag():
+    assert encode(ValueRef("json", 1, "ab"))["!"] == "Kept"
