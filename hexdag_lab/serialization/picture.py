@@ -21,6 +21,9 @@ _DRAWING_LIBRARIES = ("matplotlib", "mpl_toolkits", "seaborn")
 class Picture:
     """An image that a node or a tool returns. Notebooks and screens show it, and an `LLMAgent`'s model sees it.
 
+    For a model, pictures are scaled down to 1,920 pixels, and a result shows at most eight. When a conversation has
+    more than 20, only the latest eight stay, and the model is told that there were more.
+
     Args:
         png: The bytes of a PNG file.
 
