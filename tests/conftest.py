@@ -22,8 +22,6 @@ from hexdag_lab.support.import_hooks import after_import
 from tests import servers
 from tests.depth import DEEP, examples
 
-pytest_plugins = ["tests.selection.plugin"]
-
 # A notebook loads IPython before this package, but tests load it later.
 after_import("IPython.core.compilerop", lambda module: guard_cells())
 
@@ -42,6 +40,11 @@ STARTS = {
     "browser": "browser", "kernel": "kernel", "long_lived": "kernel", "notebooks": "kernel", "server_url": "server",
     "shell": "process", "start": "process",
 }  # fmt: skip
+
+
+def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
+    # The judge's conftest imports this file, and pytest refuses `pytest_plugins` there.
+    pluginmanager.import_plugin("tests.selection.plugin")
 
 
 def pytest_collection() -> None:

@@ -118,7 +118,7 @@ def _say_what_is_next(store: str, run: Queue, console: Console, *, has_dashboard
     console.print(f"\nThe code: {desk.__file__.removeprefix(f'{Path.cwd()}/')}", soft_wrap=True)
     if not store.startswith("memory:"):
         console.print(f"To read a case: {command} conversation {run.id} solve --item T4", soft_wrap=True)
-    console.print(f"More demos: {command} demo incident, research or notebook", soft_wrap=True)
+    console.print(f"More demos: {command} demo incident or research", soft_wrap=True)
     say_where_the_lab_is(store, console, has_dashboard=has_dashboard)
 
 

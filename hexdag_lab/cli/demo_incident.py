@@ -91,7 +91,7 @@ def run_demo(options: argparse.Namespace) -> None:
 
 def _say_what_is_next(store: str, console: Console) -> None:
     console.print(f"\nThe code: {incident.__file__.removeprefix(f'{Path.cwd()}/')}", soft_wrap=True)
-    console.print(f"More demos: {program('hexdag-lab')} demo desk, research or notebook", soft_wrap=True)
+    console.print(f"More demos: {program('hexdag-lab')} demo desk or research", soft_wrap=True)
     say_where_the_lab_is(store, console, has_dashboard=False)
 
 

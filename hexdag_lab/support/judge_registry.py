@@ -18,7 +18,8 @@ _JUDGE = "hexdag_lab.judge"
 _ENTRY_POINTS = "hexdag_lab.extensions"
 _NOT_INSTALLED = (
     "this needs the judge of notebooks and scripts, which is not installed; "
-    "in a clone of hexdag-lab, run: pip install ./extensions/judge"
+    "in a clone of hexdag-lab, run: pip install ./extensions/judge (for a git URL, add #subdirectory=extensions/judge "
+    "to it), and then restart your kernel"
 )
 #: The names of its agents, as in `--with tuner`. Without the judge, they must not be taken for programs or models.
 JUDGE_AGENTS = ("features", "tuner", "prompts")
