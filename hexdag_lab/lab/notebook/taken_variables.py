@@ -4,11 +4,11 @@ A question keeps its values until its cell runs again, so its answer is then no 
 
 from __future__ import annotations
 
-import ast
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, NamedTuple
 
-from hexdag_lab.core.dag.code.slicing import changed_by
+from hexdag_lab.core.dag.code.slicing import bound_by, changed_by
+from hexdag_lab.core.dag.magics import translate_cell
 from hexdag_lab.core.runs.value import ValueRef
 
 if TYPE_CHECKING:
@@ -25,7 +25,6 @@ class TakenVariables:
 
     def __init__(self, shell: InteractiveShell) -> None:
         self._namespace = shell.user_ns
-        self._shell = shell
         self._readings: dict[str, _Reading | None] = {}  # None once a cell has changed the variable
 
     def note_taken(self, values: Mapping[str, ValueRef]) -> bool:
@@ -40,18 +39,20 @@ class TakenVariables:
         readings = {name: reading for name, reading in self._readings.items() if reading is not None}
         changed = {name for name, reading in readings.items() if id(self._namespace.get(name)) != reading.object_id}
         if any(name in text for name in readings):
-            changed |= self._changed_in_place(text) & readings.keys()
+            changed |= _written_by(text) & readings.keys()
         self._readings |= dict.fromkeys(changed)
         return bool(changed)
-
-    def _changed_in_place(self, text: str) -> set[str]:
-        try:
-            statements = ast.parse(self._shell.transform_cell(text)).body
-        except SyntaxError:  # the cell has not run
-            return set()
-        return {name for statement in statements for name in changed_by(statement)}
 
     def outdated(self, values: Mapping[str, ValueRef]) -> tuple[str, ...]:
         """Return the variables that a cell has changed since they had these values."""
         readings = {name: self._readings[name] for name in values if name in self._readings}
         return tuple(name for name, reading in readings.items() if not reading or reading.sha256 != values[name].sha256)
+
+
+def _written_by(text: str) -> set[str]:
+    """Return the names that a cell binds or changes in place. A new object can have the id of the one it replaces."""
+    try:
+        _, tree = translate_cell(text)
+    except (SyntaxError, ValueError):  # the cell has not run
+        return set()
+    return {name for statement in tree.body for name in changed_by(statement) | bound_by(statement)}

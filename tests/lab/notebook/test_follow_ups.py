@@ -52,6 +52,9 @@ def test_three_dots_bring_the_value_of_an_answer_further_up_without_its_question
         ("sales[0] = 10", ("sales",)),
         ("sales.append(4)", ("sales",)),
         ("del sales", ("sales",)),
+        ("%%time\nsales[0] = 10", ("sales",)),
+        ("%time sales.append(4)", ("sales",)),
+        ("doubles = [sales * 2 for sales in (1, 2)]", ()),
         ("first = sales[0]", ()),
         ("%time sorted(sales)", ()),
     ],
@@ -62,6 +65,12 @@ def test_a_question_knows_that_a_cell_has_changed_its_variable(work, cell, outda
 
     work.cells(*NEW_DATA)
     assert [outdated_variables(work.shell.user_ns, name) for name in ("total", "share")] == [(), ()]
+
+
+def test_a_new_value_is_noticed_although_python_gives_it_the_id_of_the_old_one(work):
+    work.cells("rate = float('1.5')", "%%ask twice(rate)\nCompute <rate * 2>", "twice.result()")
+    work.cells("rate = float('2')\nrate = rate * 3")
+    assert outdated_variables(work.shell.user_ns, "twice") == ("rate",)
 
 
 @pytest.mark.parametrize("follow_up", [SHARE, DOTS])
