@@ -14,10 +14,7 @@ from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.base.limits import MOST_SOURCE
 from hexdag_lab.core.dag.catalog import HIGH, Operation
 from hexdag_lab.core.dag.code.proposed_text.parsing import ENTRY, checked_tree
-from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.worker import source as worker
-
-VERSION = "python_source 1"  #: stands for the code that runs the text, so that its nodes keep their digests
 
 
 class Source(BaseModel):
@@ -45,4 +42,4 @@ class Source(BaseModel):
         return self
 
 
-python_source = Operation(NodeSpec("python_source", worker.python_source, version=VERSION), params=Source, risk=HIGH)
+python_source = Operation(worker.python_source, "python_source", params=Source, risk=HIGH)

@@ -75,6 +75,14 @@ def test_an_approval_of_one_text_is_none_of_another() -> None:
     assert coded(FIRST).params["digest"] == sha256(FIRST.encode()).hexdigest()
 
 
+def test_it_has_the_key_that_stored_runs_list_so_their_agents_may_still_use_it() -> None:
+    assert hx.python_source.listed.key == "3d54ced333e515ed295d82d9b7720f55200436a19da0c2219634131b8164c889"
+
+
+def test_its_results_are_not_reused_since_the_text_may_import_a_module_that_has_changed() -> None:
+    assert not coded(FIRST).code.known
+
+
 def test_an_error_in_it_shows_its_lines(room: Room) -> None:
     run = room.lab.start(hx.Dag.of(hx.NodeSpec("load", load), coded("def run(load):\n    return load / 0\n")))
     with pytest.raises(hx.RunFailed, match="ZeroDivisionError"):

@@ -35,6 +35,12 @@ from .reading import Reading, has_more_items
 from .secret_globals import SecretGlobals
 
 LONGEST_DEFAULT = 500  #: characters of one default; a longer one is data, not a setting
+#: Runs know their catalog's `python_source` by this digest, so it must not change with the code that runs the text.
+_FIXED_DIGESTS = {
+    ("hexdag_lab.worker.source", "python_source"): bytes.fromhex(
+        "cfc9e16e57decaca3a2b439e2f56cfe87d688087f9ca51db5579fae2b37c6eae"
+    ),
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -148,6 +154,8 @@ def code_of(
     if version is not None:
         version_digest = digest(SCHEME, b"version", name.encode(), version.encode())
         return Code(name, module, version_digest, params, own=version_digest[:OWN_SIZE], defaults=defaults_text(fn))
+    if fixed_digest := _FIXED_DIGESTS.get((module, name)):  # not `known`: it misses what the text imports
+        return Code(name, module, fixed_digest, params, known=False, own=fixed_digest[:OWN_SIZE])
     walk = FullDigest(fn, reading or Reading(), param_values=given)
     return _code_from_walk(walk, name, module, params)
 
