@@ -1235,6 +1235,8 @@ STORED_NAMES = {
     "runtime.agents.webhook": "runtime.notices.webhook",
 }
 _FIRST_NAMES = {present: stored for stored, present in reversed(STORED_NAMES.items())}
+#: Parameters name an object's class by its module, and not always by the first name. Present name -> stored name.
+_NAMES_IN_PARAMS = {"hexdag_lab.agents.models.config": "hexdag_lab.agents.model_config"}
 
 
 def present_module(module: str) -> str:
@@ -1266,3 +1268,8 @@ def name_in_digests(module: str) -> str:
     if first_name.startswith("llm."):  # all parts of `LLMAgent` began as one module
         first_name = "agents.llm"
     return _PREFIX + first_name
+
+
+def name_in_params(module: str) -> str:
+    """Return the name by which a node's parameters, and so its digest, call the module of an object's class."""
+    return _NAMES_IN_PARAMS.get(module, module)

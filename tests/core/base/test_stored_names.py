@@ -58,6 +58,18 @@ def test_a_node_that_uses_a_public_name_keeps_its_digest(name):
     assert digest == DIGESTS.get(name), "add a new name to public_digests.json, and a moved module to STORED_NAMES"
 
 
+def address(model):
+    return model.url
+
+
+def test_a_node_with_an_endpoint_as_its_parameter_keeps_its_digest_and_runs():
+    endpoint = hx.Endpoint("tern", url="http://127.0.0.1:1/v1")
+    spec = hx.NodeSpec("address", address, params={"model": endpoint}, version="1")
+    assert spec.digest.hex() == "dab7906f2e385a2078ab83b30018896cb04f153dc864e9c071849cc1d568fd96"  # that of 0.11
+    with hx.Lab(pool="inline", store="memory://") as lab:
+        assert lab.start(hx.Dag.of(spec)).wait(30)["address"] == endpoint.url
+
+
 @pytest.mark.parametrize(
     ("present", "first"),
     [

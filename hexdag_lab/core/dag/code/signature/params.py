@@ -20,6 +20,7 @@ from hexdag_lab.core.base.encoding import composed
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.base.field_types import DirectedNumber
 from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.stored_names import name_in_params
 from hexdag_lab.core.base.typed import OBJECT, Typed, kind_of
 from hexdag_lab.core.dag.code.identity.function_code import class_digest
 
@@ -104,7 +105,7 @@ def _converted(value: Any, copy: Callable[[Any], Any]) -> Any:
 
 def _typed_object(cls: type, data: Any, fields: Any) -> Typed:
     """Return the `Typed` for an object of a user's class: its builtin value, its attributes and its class."""
-    class_name = f"{cls.__module__}:{cls.__qualname__}"
+    class_name = f"{name_in_params(cls.__module__)}:{cls.__qualname__}"
     return Typed(kind=OBJECT, data=data, fields=fields, of=class_name, code=class_digest(cls).hex(), cls=cls)
 
 
