@@ -128,7 +128,7 @@ def _model(text: str, options: argparse.Namespace, taken: list[str], *, votes: b
     name = _free_name(model if options.url else model.partition(":")[2], taken)
     agent = LLMAgent(
         name,
-        "executor",
+        role="executor",
         model=model,
         url=options.url,
         key=options.key,

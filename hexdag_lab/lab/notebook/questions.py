@@ -133,7 +133,8 @@ class Questions:
     def cell_ended(self, result: ExecutionResult | None) -> None:
         if self.running is not None:
             self._forget(self.running)
-        if result is not None and self._variables.note_cell(result.info.raw_cell or ""):
+        text = result.info.raw_cell if result is not None and result.info is not None else None
+        if self._variables.note_cell(text or ""):
             self._mark_outdated_variables(question for question, _ in self._asked.values())
 
     def _mark_outdated_variables(self, questions: Iterable[AskedQuestion]) -> None:
