@@ -4,12 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple, Protocol, cast
+from typing import TYPE_CHECKING, NamedTuple, cast
 
 from hexdag_lab.agents import Agent
-from hexdag_lab.core.dag.regions import RegionTexts
-from hexdag_lab.core.dag.tidying import Tidying
 from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.state import StudyState
 from hexdag_lab.core.studies.file_plan import FilePlan
 from hexdag_lab.core.studies.plan_parts import HoldoutUses
 from hexdag_lab.support.judge_registry import has_judge, load_part
@@ -20,19 +19,6 @@ if TYPE_CHECKING:
     from .pull.pull import Pulled  # libcst is slow to load
 
 
-class _Tidy(Protocol):
-    def __call__(
-        self,
-        plan: FilePlan,
-        old: RegionTexts,
-        parent: RegionTexts,
-        new: RegionTexts,
-        earlier: Tidying,
-        *,
-        is_built_in: bool,
-    ) -> Tidying: ...
-
-
 class FileSupport(NamedTuple):
     """The functions of these names in `file_changes`."""
 
@@ -41,8 +27,8 @@ class FileSupport(NamedTuple):
     remember_approval: Callable[[Connection, RunState, str, str], None]
     present_uses: Callable[[Connection, RunState, HoldoutUses], HoldoutUses]
     text_of_run: Callable[[RunState, int], str]
-    pull_and_record: Callable[[Connection, RunState, Path], Pulled]
-    tidy: _Tidy
+    seconds_to_add: Callable[[StudyState, float], float]
+    pull_file: Callable[[Connection, RunState, Path, bool], Pulled]
 
 
 def file_support() -> FileSupport:

@@ -1706,8 +1706,8 @@ class Run:
         from .pull.pull import pull  # libcst is slow to load
 
         state = self.state
-        if has_regions(state.dag.nodes.get(CELLS)) and not check:
-            pulled = file_hooks.file_support().pull_and_record(self._connection, state, Path(path))
+        if has_regions(state.dag.nodes.get(CELLS)):
+            pulled = file_hooks.file_support().pull_file(self._connection, state, Path(path), check)
         else:
             pulled = pull(self._connection, state, Path(path), check=check)
         for remark in (*pulled.left_out, *pulled.notes, *saved_votes.pending_approvals(self._connection, self.state)):

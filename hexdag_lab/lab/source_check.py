@@ -8,7 +8,7 @@ import re
 import tokenize
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from itertools import pairwise, zip_longest
+from itertools import zip_longest
 from pathlib import Path
 
 from hexdag_lab.core.base.secrets import is_same_but_for_masks
@@ -96,15 +96,6 @@ def _changed_module(state: RunState, file: Path) -> str:
         if not any(has_module_text(file, module, files[module]) for files in versions if module in files):
             return f"{module} changed" if module_path(file, module).exists() else f"{module} was deleted"
     return ""
-
-
-def gaps_between(file: str, texts: Mapping[int, str], cells: Mapping[int, str]) -> tuple[str, ...]:
-    """Return the code between each changeable cell and the next, without secrets. `texts` has all the file's code."""
-    pairs = pairwise(sorted(cells))
-    if is_notebook(file):
-        return tuple("\n".join(masked_code(texts[n]) for n in texts if above < n < below) for above, below in pairs)
-    lines = lines_of(masked_code(texts[1], keep_lines=True))
-    return tuple("".join(lines[above - 1 + len(lines_of(cells[above])) : below - 1]) for above, below in pairs)
 
 
 def has_same_code(state: RunState, plan: FilePlan, path: Path) -> bool | None:

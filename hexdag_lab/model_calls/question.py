@@ -1,4 +1,7 @@
-"""One question to a model, in the format of its address, and without a provider's package."""
+"""One question to a model, in the format of its address, and without a provider's package.
+
+The stored code of a study's looks imports `ask_model` from this module, so it cannot move.
+"""
 
 from __future__ import annotations
 

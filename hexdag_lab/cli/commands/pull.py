@@ -40,8 +40,8 @@ def _pull(options: argparse.Namespace) -> int:
         pending = pending_approvals(connection_of(lab), state)
         waiting = [proposal for proposal in state.open_proposals() if proposal.changes_graph]
         try:
-            if has_regions(state.dag.nodes.get(CELLS)) and not options.check:
-                pulled = file_support().pull_and_record(connection_of(lab), state, Path(options.file))
+            if has_regions(state.dag.nodes.get(CELLS)):
+                pulled = file_support().pull_file(connection_of(lab), state, Path(options.file), options.check)
             else:
                 pulled = pull(connection_of(lab), state, Path(options.file), check=options.check)
         except Refused as refused:

@@ -11,13 +11,12 @@ from typing import Any, cast
 
 from hexdag_lab.cli.named_agents import add_options, named_agents
 from hexdag_lab.cli.parser import Commands, improving_lab, must_exist, node_parameter, pair, screen, watched
-from hexdag_lab.cli.study_limits import limits_of
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.base.safe_text import safe
 from hexdag_lab.core.proposals.proposal import ProposalState
 from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.core.runs.sandbox import UNCONFINED, Sandbox
-from hexdag_lab.core.studies.terms import DEFAULT_COST, DEFAULT_EXPERIMENTS, describe_limit
+from hexdag_lab.core.studies.terms import DEFAULT_COST, DEFAULT_EXPERIMENTS, NIGHT, describe_limit, experiment_limit
 from hexdag_lab.lab import Experiment, Lab, Run, Study
 from hexdag_lab.support.judge_registry import has_judge, load_part
 from hexdag_lab.support.text_files import read_text
@@ -425,3 +424,9 @@ def _in_detail(one: Experiment) -> dict[str, Any]:
 
 def _print_json(data: dict[str, Any]) -> None:
     print(json.dumps(data, indent=1, default=repr))
+
+
+def limits_of(options: argparse.Namespace) -> tuple[int, float]:
+    """Return the number of experiments and the seconds that were asked for, or else those of a night."""
+    experiments = experiment_limit(options.experiments, options.seconds)
+    return experiments, NIGHT if options.seconds is None else options.seconds

@@ -6,14 +6,12 @@ A cell has a number: its place in a notebook, or its first line in a script.
 from __future__ import annotations
 
 import ast
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import NamedTuple, TypeGuard
 
-from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.base.safe_text import python_lines
 
 from . import magics
-from .code.syntax import ImportStatement, name_nodes, single_imports
 from .node import NodeSpec
 
 CELLS, LOOK, CHECKS = "cells", "look", "checks"  #: the nodes that have the text, run `inspect`, and look for leaks
@@ -102,30 +100,3 @@ def statements_of(text: str) -> list[ast.stmt]:
     if "get_ipython" in text:
         tree = magics.ExportedWrappers().visit(tree)
     return tree.body
-
-
-def after_fixed(statements: Sequence[ast.stmt], fixed: Sequence[ast.stmt]) -> list[ast.stmt]:
-    """Return the statements of a cell without those at its start that may not change. Imports can be added there.
-
-    Raises:
-        SchemaError: If the cell does not begin with the fixed statements.
-    """
-    used = {name.id for name in name_nodes(*fixed)}
-    rest, imports = list(statements), list[ast.stmt]()
-    for wanted in fixed:
-        if isinstance(wanted, ImportStatement):
-            continue
-        while rest and isinstance(rest[0], ImportStatement):
-            imports.append(rest.pop(0))
-        if not rest or ast.dump(rest.pop(0)) != ast.dump(wanted):
-            raise SchemaError(f"the code down to the split may not change: {ast.unparse(wanted).splitlines()[0]}")
-    before, after = _imported(fixed), _imported(imports)
-    for name in sorted(used):
-        if before.get(name) != after.get(name):
-            raise SchemaError(f"the code down to the split uses {name}, so its import may not change")
-    return [*imports, *rest]
-
-
-def _imported(statements: Sequence[ast.stmt]) -> dict[str, str]:
-    imports = (single_imports(statement) for statement in statements if isinstance(statement, ImportStatement))
-    return {name.partition(".")[0]: text for one in imports for name, text in one.items()}

@@ -22,8 +22,7 @@ from hexdag_lab.core.dag.code.syntax import body_of
 from hexdag_lab.core.dag.node import REPLACED, SOURCE, NodeSpec
 
 from .prompt_literals import StringLiteral, literals_in, with_template
-from .prompt_search import is_sentence
-from .prompt_template import MARK, PromptTemplate
+from .prompt_template import MARK, PromptTemplate, is_sentence
 
 NewTexts = Mapping[str, str]
 """The new value of some strings, by their old value."""

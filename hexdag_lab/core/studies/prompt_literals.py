@@ -5,11 +5,10 @@ from __future__ import annotations
 import ast
 import json
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from itertools import accumulate
 from typing import NamedTuple
 
-from hexdag_lab.core.dag.cells import statements_of
 from hexdag_lab.core.dag.code.syntax import lines_of, parsed
 from hexdag_lab.core.dag.regions import RegionKey
 
@@ -51,7 +50,8 @@ def is_code(key: RegionKey) -> bool:
     return isinstance(key, int) or key.lower().endswith(".py")
 
 
-def _is_json(key: RegionKey) -> bool:
+def is_json(key: RegionKey) -> bool:
+    """Return whether a region is a JSON file."""
     return str(key).lower().endswith(".json")
 
 
@@ -59,27 +59,18 @@ def literals_in(key: RegionKey, region: str) -> list[StringLiteral]:
     """Return the strings of a region, from its top. Raises `SyntaxError`, or `ValueError` for JSON."""
     if is_code(key):
         return sorted(_python_literals(region), key=lambda literal: literal.start)
-    if not _is_json(key):
+    if not is_json(key):
         return [StringLiteral(0, len(region.rstrip("\n")), region.rstrip("\n"))]
     json.loads(region)
     values = (match for match in _JSON_STRING.finditer(region) if not match[1])
     return [StringLiteral(*match.span(), json.loads(match[0])) for match in values]
 
 
-def without_texts(key: RegionKey, region: str, literals: Iterable[StringLiteral]) -> str:
-    """Return what is equal for two regions if they differ only in some of their strings, and in their layout."""
-    for literal in sorted(literals, key=lambda literal: -literal.start):
-        region = f'{region[: literal.start]}""{region[literal.end :]}'
-    if is_code(key):
-        return "\n".join(map(ast.dump, statements_of(region)))
-    return json.dumps(json.loads(region)) if _is_json(key) else region.strip()
-
-
 def with_template(key: RegionKey, region: str, literal: StringLiteral, template: PromptTemplate) -> str:
     """Return a region with another text for one of its strings."""
     if is_code(key):
         written = _python_string(template)
-    elif _is_json(key):
+    elif is_json(key):
         written = json.dumps(template.value(), ensure_ascii=False)
     else:
         written = template.value()

@@ -95,3 +95,9 @@ def style_of(value: str, code: str) -> TemplateStyle:
         return "verbatim"
     is_replaced = any(re.search(rf"\.replace\(\s*[\"']\{{{re.escape(name)}\}}", code) for name in names)
     return "verbatim" if is_replaced else "format"
+
+
+def is_sentence(template: PromptTemplate) -> bool:
+    """Return whether a string may be a prompt. A single word is a role, a column or a label."""
+    has_words = re.search(r"[^\W\d_]", template.text) is not None
+    return has_words and (bool(template.placeholders) or re.search(r"[\s:。？：]", template.text) is not None)

@@ -34,6 +34,7 @@ DEFAULT_COST = 2  #: dollars for the calls of a study's experiments
 UNLIMITED = 10**9 - 1  #: the `experiments` of a study that only its time limits
 THE_STUDY = "study"  #: a proposal's `by` if people wrote all its experiments; they may then vote on it
 MEAN_OF = "mean of "  #: begins the name of a score that is the mean of a sequence
+NIGHT = 8 * 3600.0  #: the seconds of a study for which nobody waits
 
 
 def study_id(run: str, number: int) -> str:

@@ -14,7 +14,7 @@ from hexdag_lab.core.dag.followers import FollowingRun
 from hexdag_lab.core.machine.state import RunState
 
 from .cells import SourceCell
-from .changed_cells import read_document
+from .documents import read_document
 from .history import histories
 from .membership import enlist_in_executed
 from .merge import merge

@@ -8,9 +8,12 @@ import json
 import tokenize
 import warnings
 from collections.abc import Sequence
+from pathlib import Path
 from typing import NamedTuple
 
 from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.limits import check_file
+from hexdag_lab.core.dag.cells import is_notebook
 
 from .cells import SourceCell
 from .notebook_json import source_of, with_cells
@@ -50,12 +53,6 @@ def document_of(name: str, data: bytes) -> Document:
     except (SyntaxError, UnicodeError):
         what = f"{name} is neither UTF-8 nor in an encoding that it declares"
         raise _unreadable(what, "save it as UTF-8, or begin it with a line such as # coding: latin-1") from None
-    return Document(name, data, encoding, (SourceCell(name, 0, text),))
-
-
-def text_document(name: str, data: bytes) -> Document:
-    """Read a file that has a prompt. Raises `Refused`."""
-    text, encoding = _read_utf_8(name, data)
     return Document(name, data, encoding, (SourceCell(name, 0, text),))
 
 
@@ -103,3 +100,31 @@ def _invalid(text: str) -> str:
 
 def _unreadable(what: str, fix: str) -> Refused:
     return Refused(what, rule="pull-file", fix=fix)
+
+
+def text_document(name: str, data: bytes) -> Document:
+    """Read a file that has a prompt. Raises `Refused`."""
+    text, encoding = _read_utf_8(name, data)
+    return Document(name, data, encoding, (SourceCell(name, 0, text),))
+
+
+def read_document(path: Path) -> Document:
+    """Read a notebook or a script in Python. Raises `Refused`."""
+    if path.suffix.lower() not in (".py", ".ipynb") or not path.is_file():
+        why = f"{path} is neither a notebook nor a Python script" if path.exists() else f"there is no file {path}"
+        raise Refused(why, rule="no-file", fix="name a .ipynb or .py file")
+    check_file(str(path), path.stat().st_size)
+    document = document_of(str(path), path.read_bytes())
+    if is_notebook(path.name):
+        notebook = json.loads(document.data.decode(document.encoding))
+        for number, cell in enumerate(notebook["cells"], 1):
+            if cell["cell_type"] not in ("code", "markdown", "raw"):
+                text = f"cell {number} of {path} has the unknown type {cell['cell_type']!r}"
+                raise Refused(text, rule="pull-file", fix="repair it, or save it again in Jupyter")
+        metadata = notebook.get("metadata")
+        for part, key in (("kernelspec", "language"), ("language_info", "name")):
+            named = metadata.get(part) if isinstance(metadata, dict) else None
+            language = str(named.get(key) or "python") if isinstance(named, dict) else "python"
+            if "python" not in language.lower():
+                raise Refused(f"{path} is a notebook in {language}", rule="language", fix="a study needs one in Python")
+    return document

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from difflib import unified_diff
+from functools import partial
 from itertools import chain, count
 from pathlib import Path
 from typing import NamedTuple
@@ -12,14 +13,8 @@ from typing import NamedTuple
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.base.secrets import masked_words
-from hexdag_lab.core.base.wording import listed
-from hexdag_lab.core.dag.cells import CELLS, is_notebook
 from hexdag_lab.core.dag.code.secrets import masked_code
 from hexdag_lab.core.dag.code.syntax import lines_of
-from hexdag_lab.core.dag.forms import form_of
-from hexdag_lab.core.dag.forms.node_form import NodeForm
-from hexdag_lab.core.dag.forms.region_form import RegionForm
-from hexdag_lab.core.dag.regions import tidied_regions
 from hexdag_lab.core.machine.explain.title import change_in_words
 from hexdag_lab.core.machine.state import RunState, Version
 from hexdag_lab.core.machine.studies.opening import evidence_now
@@ -30,12 +25,10 @@ from hexdag_lab.lab.connection.followed_by import following_notebook
 from hexdag_lab.lab.connection.last_call import note_pull
 from hexdag_lab.lab.kernel import run_variable
 from hexdag_lab.lab.source_change import stored_functions
-from hexdag_lab.lab.source_check import changed_sources, plan_of
 
 from . import files
 from .answers import with_answers_as_functions
 from .cells import SourceCell, changed_cells
-from .changed_cells import FileEdit, cell_edits, module_edits, paired_edit
 from .commit_subject import authors_of, title_of_versions
 from .documents import Document
 from .header import with_header
@@ -44,7 +37,6 @@ from .interrupted import recover
 from .merge import Merged, merge
 from .pairs import paired_with
 from .project import Project
-from .stale_prose import stale_prose
 from .study_cells import with_cells_again, without_study_cells
 
 
@@ -76,11 +68,15 @@ class _Edit(NamedTuple):
 
 
 def pull(connection: Connection, state: RunState, target: Path, *, check: bool) -> Pulled:
-    """Write a run's changes into a file, the modules that it imports, or a folder: see `Run.pull`."""
-    pulls = {NodeForm: _pull_nodes, RegionForm: _pull_cells}  # here, because the core writes no files
+    """Write the changes of a graph's run into a file, the modules that it imports, or a folder: see `Run.pull`."""
+    return pull_after_recovery(target, partial(_pull_nodes, connection, state, target, check=check))
+
+
+def pull_after_recovery(target: Path, pull_now: Callable[[], Pulled]) -> Pulled:
+    """Recover from a pull into `target` that was killed, and then pull. The outcome tells of both."""
     recovered = recover(target if target.is_dir() else target.resolve().parent)
     try:
-        pulled = pulls[type(form_of(state.dag))](connection, state, target, check=check)
+        pulled = pull_now()
     except Refused as refused:
         for note in recovered:
             refused.add_note(note)
@@ -122,7 +118,7 @@ def _pull_nodes(connection: Connection, state: RunState, target: Path, *, check:
     left_out += [text for merged in merges for text in merged.unapproved]
     if str(target) in edits:
         remarks = left_out if target == notebook else notes  # Jupyter itself updates the notebook of a script
-        remarks += [_not_synced(target, path) for path in partners if path not in scripts]
+        remarks += [not_synced(target, path) for path in partners if path not in scripts]
     versions = tuple(sorted({number for merged in merges for number in merged.versions}))
     return Pulled(
         diff="".join(line for edit in edits.values() for line in _diff(edit.document.cells, edit.cells)),
@@ -132,97 +128,6 @@ def _pull_nodes(connection: Connection, state: RunState, target: Path, *, check:
         kept=tuple(dict.fromkeys(name for merged in merges for name in merged.kept)),
         versions=versions,
     )
-
-
-def _pull_cells(connection: Connection, state: RunState, target: Path, *, check: bool) -> Pulled:
-    """Pull the run of an ordinary notebook or script."""
-    if target.is_dir():
-        target /= state.dag.nodes[CELLS].params["file"]
-    steps = versions_to_pull(state)
-    edits, notes = with_pair(cell_edits(steps, target, plan_of(state)), target)
-    edits += module_edits(steps, target)
-    if not edits:
-        return Pulled("", "", (), (), ())
-    outdated = changed_sources(state, connection.site, target)
-    if not check:
-        write_edits(edits)
-    notes += _not_measured(edits)
-    if outdated:
-        notes.append(f"the evidence is outdated, so {target} may score otherwise: since the study began, {outdated}")
-    if is_notebook(target.name):
-        old, new = tidied_regions(steps[0].dag.nodes[CELLS], state.dag.nodes[CELLS])
-        notes += stale_prose(target, old.values(), new.values())
-    diff = "".join(edit.diff for edit in edits)
-    message = commit_message(state, [version.number for version in steps[1:]])
-    return Pulled(diff, message, (), tuple(notes), ())
-
-
-def versions_to_pull(state: RunState) -> Sequence[Version]:
-    """Return the version of a file that last recorded the owner's own code, and those after it.
-
-    The owner's earlier edits are no changes to write: a pull would bring back one that has been undone since."""
-    start = 0
-    for index, version in enumerate(state.versions):
-        proposal = state.proposals.get(version.proposal or "")
-        if proposal is not None and proposal.follows and proposal.by == state.owner:
-            start = index
-    return state.versions[start:]
-
-
-def write_version(state: RunState, number: int, file: Path, *, only_modules: bool) -> list[str]:
-    """Merge a version into a studied file and its modules, all or none. Return what the owner should know.
-
-    `only_modules` is for an open notebook, whose editor writes its cells. Raises `Refused` for a conflict."""
-    recovered = recover(file.resolve().parent)
-    of_cells, of_modules = edits_for(state, number, file, only_modules=only_modules)
-    edits, notes = with_pair(of_cells, file)
-    edits += of_modules
-    write_edits(edits)
-    is_undo = number < state.version
-    return [*recovered, *notes, *([] if is_undo else _not_measured(edits))]
-
-
-def has_version(state: RunState, number: int, file: Path, *, only_modules: bool) -> bool | None:
-    """Return whether `write_version` has nothing left to write; None if it would be refused."""
-    try:
-        return not any(edits_for(state, number, file, only_modules=only_modules))
-    except (Refused, OSError):
-        return None
-
-
-def edits_for(state: RunState, number: int, file: Path, *, only_modules: bool) -> tuple[list[FileEdit], list[FileEdit]]:
-    """Return the edits of a file and those of its modules that give them a version. Raises `Refused`."""
-    steps = [*versions_to_pull(state), state.versions[number - 1]]
-    return [] if only_modules else cell_edits(steps, file, plan_of(state)), module_edits(steps, file)
-
-
-def with_pair(of_cells: Sequence[FileEdit], file: Path) -> tuple[list[FileEdit], list[str]]:
-    """Add the edit of a notebook's paired script, and name each partner that stays old.
-
-    The script is written last, even if it has the change, since Jupyter refuses a pair whose notebook is newer."""
-    edits = list(of_cells)
-    notes: list[str] = []
-    for partner in paired_with(file) if of_cells else ():
-        if not (is_notebook(file.name) and partner.suffix == ".py"):
-            notes.append(_not_synced(file, partner))
-            continue
-        try:
-            edits.append(paired_edit(of_cells[0], partner))
-        except Refused:
-            notes.append(_not_synced(file, partner))
-    return edits, notes
-
-
-def _not_measured(edits: Sequence[FileEdit]) -> list[str]:
-    merged = [edit.document.name for edit in edits if edit.is_merged]
-    text = f"the change was merged with your edits in {listed(merged)}; the merged file has not been measured"
-    return [f"{text}, so run it to see its score"] if merged else []
-
-
-def write_edits(edits: Sequence[FileEdit]) -> None:
-    """Write some files, all or none."""
-    old = {edit.document.name: edit.document.data for edit in edits}
-    files.write({edit.document.name: edit.data for edit in edits}, old)
 
 
 def _merged(target: Path, nodes: Mapping[str, NodeHistory], state: RunState) -> tuple[Merged, list[_Edit]]:
@@ -255,7 +160,8 @@ def _way_to_new_file(target: Path, run: str) -> str:
     return f", or write a new one: Path({str(path)!r}).write_text({run_variable(run)}.code())"
 
 
-def _not_synced(target: Path, partner: Path) -> str:
+def not_synced(target: Path, partner: Path) -> str:
+    """Return the note for a paired file that a pull has left as it was."""
     return f"{partner} is paired with {target}, and lacks these changes; `jupytext --sync {target}` overwrites it"
 
 

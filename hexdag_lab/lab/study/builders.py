@@ -5,23 +5,21 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, NamedTuple, Protocol
+from typing import Any, NamedTuple, Protocol, cast
 
 from hexdag_lab.core.base.encoding import composed
 from hexdag_lab.core.base.errors import Refused
-from hexdag_lab.core.dag.cells import CELLS, LOOK, ROW_INPUTS
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.code.proposed_text.names import new_packages
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import NodeRef, NodeSpec, names_of
 from hexdag_lab.core.dag.node import name_of as node_name
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.studies.file_plan import FilePlan
 from hexdag_lab.core.studies.terms import StudyTerms, parent_of
 from hexdag_lab.lab.connection.connection import Connection
 from hexdag_lab.lab.notebook.live_graph import keep_out_of_live_runs
+from hexdag_lab.support.judge_registry import load_part
 
-from .cell_changes import cell_change, how_to_submit, prompt_change, question_change
 from .changes import change_for, look_in
 from .ideas import NodeIdea, function_of, values_of, with_new_nodes
 
@@ -57,41 +55,7 @@ def builder_for(connection: Connection, terms: StudyTerms, baseline: Dag) -> Cha
     """Return the builder for a study's subject."""
     if terms.plan is None:
         return _NodeBuilder(connection, baseline)
-    if terms.plan.prompt is not None:
-        return _PromptBuilder(terms.plan, baseline, connection)
-    return _RegionBuilder(terms.plan, baseline)
-
-
-@dataclass(frozen=True)
-class _RegionBuilder:
-    plan: FilePlan
-    baseline: Dag
-
-    def check(self, given: Submission) -> Submission:
-        regions: list[object] = [texts for texts in (given.cells, given.files) if texts]
-        has_nodes = given.code or given.params or given.remove
-        if has_nodes or not regions or not all(isinstance(texts, Mapping) for texts in regions):
-            fix = f"give their whole text: {how_to_submit(self.baseline.nodes[CELLS])}"
-            raise Refused(f"this study changes {self.plan.changeable_code}", rule="unfit-code", fix=fix)
-        return given
-
-    def look(self, source: str, base: Dag) -> Submission:
-        return Submission(code={LOOK: source or "None"}, look=LOOK)
-
-    def build(self, state: RunState, parent: str, given: Submission, by: str) -> Changeset:
-        look = str(given.code[LOOK]) if given.code else ""
-        return cell_change(state, self.plan, parent, given.cells or {}, given.files or {}, look, by=by, like=given.like)
-
-
-@dataclass(frozen=True)
-class _PromptBuilder(_RegionBuilder):
-    connection: Connection
-
-    def build(self, state: RunState, parent: str, given: Submission, by: str) -> Changeset:
-        if given.code:
-            return question_change(state, str(given.code[LOOK]), by)
-        inputs = self.connection.shipping.read(state.inputs[ROW_INPUTS])
-        return prompt_change(state, self.plan, parent, given.cells or {}, given.files or {}, inputs)
+    return cast(ChangeBuilder, load_part("file_builder")(connection, terms.plan, baseline))
 
 
 @dataclass(frozen=True)

@@ -28,7 +28,7 @@ from hexdag_lab.lab.connection.connection import Connection
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.worker.failures import message_of
 
-from .built_in import BuiltInExperiments
+from .built_in_function import BuiltInFunction
 from .study import Study
 from .turns import built_in_teammates, gives_way, slots_for_each
 
@@ -236,11 +236,11 @@ def _needs_no_agents(study: StudyState) -> bool:
 
 
 def _goes_second(function: Experimenter | None) -> bool:
-    return isinstance(function, BuiltInExperiments) and function.goes_second
+    return isinstance(function, BuiltInFunction) and function.goes_second
 
 
 def _works_one_at_a_time(function: Experimenter | None) -> bool:
-    return isinstance(function, BuiltInExperiments) and function.works_one_at_a_time
+    return isinstance(function, BuiltInFunction) and function.works_one_at_a_time
 
 
 def _ended(state: RunState) -> int:
@@ -251,7 +251,7 @@ def _ended(state: RunState) -> int:
 
 def _asked(function: Experimenter, study: Study) -> bool:
     """Ask an agent, and submit its answer. Returns whether it had one."""
-    if isinstance(function, BuiltInExperiments) and (why := function.why_unfit(study.plan)):  # it was invited
+    if isinstance(function, BuiltInFunction) and (why := function.why_unfit(study.plan)):  # it was invited
         study.report_done(why)
         return False
     answer = function(study)

@@ -54,19 +54,19 @@ from hexdag_lab.runtime.publish.call_list import CallList
 from hexdag_lab.runtime.publish.feed import Feed
 from hexdag_lab.runtime.publish.run_view import RunView
 from hexdag_lab.serialization.preview import Preview
+from hexdag_lab.support.judge_registry import load_part
 
 from .builders import ChangeBuilder, Submission, builder_for
 from .experiment import Experiment, send_to_study, speaker
 from .ideas import NodeIdea
 from .links import StudyLinks
-from .short_search import seconds_to_add
-from .smaller import DEPENDS, rebuild
 from .study_calls import calls_in_study
 from .wrong_rows import WrongRows, find_wrong_rows, may_read_rows
 
 NOTHING_BETTER = "it has found nothing better since its last proposal"
 POLL_INTERVAL = 0.05  #: seconds between two checks whether all agents have run out of ideas
 _FIX = "change that, and submit it again"
+DEPENDS = "leave out what depends on it too, or keep it"
 
 
 class Study:
@@ -740,7 +740,7 @@ class Study:
         last = self._proposal_with_parts()
         state = self._started()
         gone = parts_to_leave_out(last.parts, named)
-        base, steps = rebuild(self._connection, state, study_of(state).proposed[-1][0], gone)
+        base, steps = load_part("rebuild")(self._connection, state, study_of(state).proposed[-1][0], gone)
         self._count_uses()
         chosen = self._command(ms.EndStudy(time.time(), by, propose=base, rebuilt=steps))
         count = len(study_of(state).proposed)
@@ -855,7 +855,9 @@ class Study:
         """Extend a short search for the owner, whose own work must not be blocked by a limit that they did not
         choose."""
         state = self._started()
-        seconds = seconds_to_add(study_of(state), time.time())
+        if self.plan is None:
+            return
+        seconds = file_support().seconds_to_add(study_of(state), time.time())
         is_applied = self._connection.feed(self._run).state.version > self.terms.version
         if seconds and name_of(by or self._by) == state.owner and not is_applied:
             self.extend(seconds=seconds, by=by)

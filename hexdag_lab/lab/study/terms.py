@@ -48,7 +48,7 @@ from hexdag_lab.serialization import values
 from hexdag_lab.worker.sandbox.access import ReadablePaths
 
 from .baseline import fingerprint, holdout_doubts, objective_score, with_holdout
-from .built_in import BuiltInExperiments
+from .built_in_function import BuiltInFunction
 from .file_warnings import closed_files, open_labels
 from .label_leak import describe_leak
 from .reviewers import enlist_reviewer
@@ -155,7 +155,7 @@ def _with_routes_of_agents(connection: Connection, agents: Iterable[str], calls:
     """Add the model routes of built-in agents. They ask through the broker, so that the study's limit covers them."""
     routes = {route.name: route for route in calls.routes}
     for agent in (connection.agents[name] for name in agents if name in connection.agents):
-        if isinstance(agent.experiment, BuiltInExperiments) and (route := agent.experiment.route(calls.routes)):
+        if isinstance(agent.experiment, BuiltInFunction) and (route := agent.experiment.route(calls.routes)):
             routes.setdefault(route.name, route)
     return replace(calls, routes=tuple(routes.values()))
 

@@ -1,55 +1,15 @@
 """How a study spends its time: the limit of a built-in agent's candidate, its race, and the time for the verdict."""
 
-from dataclasses import replace
-
 import pytest
 
-from hexdag_lab.core.machine import messages as ms
-from hexdag_lab.core.runs.early_stop import EarlyStop, FirstFoldResult, FirstFoldRule
+from hexdag_lab.core.runs.early_stop import EarlyStop, FirstFoldRule
 from hexdag_lab.core.runs.experiment import Evaluation, ExperimentRecord
-from hexdag_lab.core.runs.run import Failure, NodeState
-from hexdag_lab.core.studies.subject import GraphSubject
-from hexdag_lab.core.votes.agent import Role, Seat
-from hexdag_lab.lab.study.short_search import seconds_to_add
+from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.views.model.waits import waits_for
-from tests.core.machine.study_diary import StudyDiary, kept
-from tests.lab.study.script_graph import PLAN
+from tests.core.machine.study_diary import kept
+from tests.core.machine.timed_diary import TimedDiary, file_diary
 
-TUNER = Seat("tuner", Role.EXECUTOR, experiments="here", no_foreign_code=True)
-BOB = Seat("bob", Role.EXECUTOR, experiments="here")
-LOST = FirstFoldResult("lost", 0.25, 8.0)
-
-
-class TimedDiary(StudyDiary):
-    """`model` takes `seconds`, and ends as the sandbox ends it."""
-
-    def __init__(self, agents=("tuner",), **terms):
-        terms = {"seconds": 90.0, **terms}
-        super().__init__(lambda params: params.get("loss", 1.0), seats=(TUNER, BOB), agents=agents, **terms)
-
-    def _report(self, task):
-        head = self.now, task.node, task.fence
-        seconds = task.params.get("seconds", 1.0)
-        if seconds > task.timeout:
-            return ms.Failed(*head, task.timeout + 0.01, Failure("TimeoutError", "it was stopped"))
-        rule = task.confined.first_fold
-        if rule is not None and rule.kind == "race" and task.params["loss"] > 1:
-            return ms.Failed(*head, 2.0, Failure("StoppedAtFirstFold", ""), first_fold=LOST)
-        return replace(super()._report(task), seconds=seconds)
-
-    def at(self, now):
-        self.now = now
-        self.send(ms.Tick(now))
-        return self
-
-
-@pytest.fixture
-def file_diary(monkeypatch):
-    """The diary's graph stands for that of a file: `model` has the predictions."""
-    subject = GraphSubject(("model",), "loss", "final", "lower")
-    monkeypatch.setattr("hexdag_lab.core.studies.terms.StudyTerms.subject", subject)
-    plan = replace(PLAN, folds=4, request=replace(PLAN.request, is_short_search=True))
-    return lambda **terms: TimedDiary(plan=plan, counts_from_first_experiment=True, **terms)
+__all__ = ["file_diary"]
 
 
 def test_a_candidate_is_stopped_after_a_third_of_the_time_that_is_left():
@@ -143,10 +103,3 @@ def test_built_in_agents_leave_time_for_the_verdict(file_diary, agents, by, seco
     diary = file_diary(agents=agents).work().submit(by, loss=0.5, seconds=seconds).work()
     assert not diary.at(deadline - 0.1).study.ended
     assert diary.at(deadline).study.proposing == "e1"
-
-
-@pytest.mark.parametrize(("gives_up", "reopens"), [(True, True), (False, False)])
-def test_her_work_reopens_a_short_search_that_the_agents_gave_up_near_its_end(file_diary, gives_up, reopens):
-    diary = file_diary().work().submit("tuner", loss=2.0).work().at(80)
-    diary.send(ms.EndStudy(80, "dana", propose="best" if gives_up else "", if_better=gives_up))
-    assert bool(seconds_to_add(diary.study, 100)) is reopens

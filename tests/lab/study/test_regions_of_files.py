@@ -4,44 +4,14 @@ from dataclasses import replace
 
 import pytest
 
-import hexdag_lab as hx
-from hexdag_lab.agents.assistants.tools.file_text import file_inputs
 from hexdag_lab.core.base.codec import decode, encode
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.code.secrets import masked_code
 from hexdag_lab.core.dag.regions import failing_place
 from hexdag_lab.core.evidence.finding import failed
 from hexdag_lab.core.machine.studies.repeats import only_seeds
-from hexdag_lab.core.studies.file_plan import TableColumn
 from hexdag_lab.core.studies.plan_parts import CodeContext, ModelFacts
-from hexdag_lab.lab.pull.changed_cells import merged_cells
-from hexdag_lab.lab.pull.documents import document_of
 from tests.lab.study.script_graph import PLAN, graph
-
-
-def merged(text, history):
-    return merged_cells(document_of("a.py", text.encode()), history)[0].decode()
-
-
-@pytest.mark.parametrize(
-    ("before", "history", "after"),
-    [
-        ("a\ngap\na\n", {1: ["a\n", "a\nb\nc\n"], 3: ["a\n", "d\n"]}, "a\nb\nc\ngap\nd\n"),
-        ("new\na\nb\nif x:\n  c", {1: ["a\nb\n", "b\n"], 4: ["  c", "  c\n  d"]}, "new\nb\nif x:\n  c\n  d"),
-        ("a\nb\nc\n", {1: ["a\n", "a\nb\n"], 2: ["b\nc\n", "d\n"]}, "a\nb\nd\n"),
-        ("a\r\nb\nc\r\n", {1: ["a\nb\nc\n", "a\nb\nd\nc\n"]}, "a\r\nb\nd\r\nc\r\n"),
-    ],
-)
-def test_each_block_is_written_once_although_those_above_change_their_length(before, history, after):
-    assert merged(before, history) == after
-    assert merged(after, history) == after
-
-
-def test_a_pull_takes_no_twin_for_an_edited_block_and_changes_no_encoding():
-    with pytest.raises(hx.Refused, match="line 1 was edited"):
-        merged("own\ngap\na\n", {1: ["a\n", "b\n"], 3: ["a\n", "a\n"]})
-    with pytest.raises(hx.Refused, match="coding comment"):
-        merged("a\n", {1: ["a\n", "# coding: latin-1\n'é'\n"]})
 
 
 def test_an_error_is_placed_in_her_module_and_not_in_a_library_of_that_name():
@@ -60,14 +30,6 @@ def test_a_secret_is_masked_in_an_indented_block_and_can_keep_its_lines():
     block = "    token = '''made-up\nfor-this-test'''\n    x = 1"
     assert masked_code(block) == '    token = "<hidden>"\n    x = 1'
     assert masked_code(block, keep_lines=True) == '    token = "<hidden>"\n\n    x = 1'
-
-
-def test_agents_get_a_wide_table_in_few_words_with_its_rare_columns():
-    columns = [TableColumn(f"x{number}", "float64", "unused") for number in range(2000)]
-    columns += [TableColumn("day", "datetime64", "unused"), TableColumn("tax", "int64", "hidden")]
-    text = file_inputs(replace(PLAN, table="read()", columns=tuple(columns)))
-    assert all(words in text for words in ("day (datetime64)", "tell the label: tax", "1,901 more"))
-    assert len(text) < 1000
 
 
 def test_a_plan_wraps_at_words_but_not_within_a_place():

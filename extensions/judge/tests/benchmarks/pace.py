@@ -27,7 +27,7 @@ from sklearn.model_selection import KFold
 from threadpoolctl import threadpool_limits
 
 from extensions.judge.tests.benchmarks.features import cores
-from hexdag_lab.lab.pull.changed_cells import read_cells
+from hexdag_lab.judge.file_changes.pulling.changed_cells import read_cells
 from tests.benchmarks.page import machine
 
 CHECKOUT = Path(__file__).parents[4]

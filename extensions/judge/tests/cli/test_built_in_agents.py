@@ -6,13 +6,13 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.cli.main import parser
-from hexdag_lab.cli.study_limits import is_short_search
 from hexdag_lab.core.machine.explain.title import title_of
 from hexdag_lab.core.machine.studies.requests import cannot_read
 from hexdag_lab.core.runs.change_summary import DescribedChange
+from hexdag_lab.judge.built_in_agents.base import BuiltInExperiments
 from hexdag_lab.judge.built_in_agents.listing import BUILT_IN_AGENTS
+from hexdag_lab.judge.cli.study_limits import is_short_search
 from hexdag_lab.judge.plain_files.study.options import StudyOptions
-from hexdag_lab.lab.study.built_in import BuiltInExperiments
 from hexdag_lab.views.model.team import team_data
 from tests.worker.sandbox.confined import MARKS
 

@@ -8,7 +8,7 @@ import pytest
 import hexdag_lab as hx
 from extensions.judge.tests.plain_files.checked_cells import REFITTED
 from extensions.judge.tests.plain_files.samples import notebook_text, script_text, write_notebook, write_rows
-from hexdag_lab.core.machine.explain.markdown import diff_fold
+from hexdag_lab.judge.plain_files.reporting.report_text import diff_fold
 
 
 @pytest.mark.slow

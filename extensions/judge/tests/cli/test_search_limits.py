@@ -1,16 +1,13 @@
-"""How long `improve` searches, and how it shows what is left."""
+"""How long `improve` searches, and what it advises if a limit comes too late."""
 
-import io
 import shlex
 from dataclasses import replace
 
 import pytest
-from rich.console import Console
 
-from hexdag_lab.cli.follow_study import progress_bar
+from hexdag_lab.cli.commands.studies import limits_of
 from hexdag_lab.cli.main import parser
-from hexdag_lab.cli.study_limits import advice_on_limits, is_short_search, limits_of
-from hexdag_lab.lab.study.short_search import short_search_seconds
+from hexdag_lab.judge.cli.study_limits import advice_on_limits, is_short_search
 from tests.core.machine.study_diary import StudyDiary
 
 
@@ -43,18 +40,6 @@ def test_a_time_that_is_asked_for_holds():
     assert experiments > 1_000_000, "the time alone ends the search"
 
 
-def test_a_slow_model_gets_more_time():
-    assert [short_search_seconds(seconds) for seconds in (0, 36, 37, 300)] == [180, 180, 240, 1500]
-
-
-def test_a_narrow_terminal_shows_the_count_and_the_time_that_is_left():
-    console = Console(file=io.StringIO(), width=80)
-    bar = progress_bar(console)
-    bar.add_task("2 running, 90 s left · " + "mean_absolute_error " * 5, completed=13, total=100)
-    console.print(bar)
-    assert "13/100 2 running, 90 s left · mean_absolute_error" in console.file.getvalue()
-
-
 def advice_for(text, *, is_open):
     terms = replace(StudyDiary(lambda params: 1.0).terms, id="model~s1", experiments=100, seconds=300)
     return advice_on_limits(options_of(text), terms, is_open=is_open)
@@ -71,7 +56,3 @@ def test_no_extension_is_advised_for_a_lower_limit_or_a_study_that_has_ended():
     assert advice_for("--seconds 40", is_open=True) == ["To end it now: hexdag-lab finish-study model"]
     [advice] = advice_for("--seconds 600", is_open=False)
     assert "--again" in advice
-
-
-def test_an_extension_by_nothing_names_the_flags(shell):
-    assert "--seconds 600" in shell("extend-study", "model", code=2)

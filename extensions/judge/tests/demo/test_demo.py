@@ -14,7 +14,7 @@ import pytest
 import hexdag_lab as hx
 from extensions.judge.tests.demo.notebook_demo import FILE, FIRST, FIXED, INLINE, ME, MODEL_CELL, SCALE_CELL
 from hexdag_lab.judge.cli.demo_project import new_notebook
-from hexdag_lab.lab.pull.changed_cells import read_cells
+from hexdag_lab.judge.file_changes.pulling.changed_cells import read_cells
 from hexdag_lab.worker.sandbox.confine import obstacle
 from tests.cli.conftest import COMMAND, Shell, shell, until
 from tests.demo.terminals import read_on, reader, words

@@ -6,8 +6,8 @@ import pytest
 
 from extensions.judge.tests.file_changes.tidying import FOREST, change_of, listed, tidied
 from hexdag_lab.core.studies.plan_parts import CodeContext, WholeFile
+from hexdag_lab.judge.file_changes.pulling.region_merge import merge_blocks
 from hexdag_lab.judge.file_changes.tidying.tidy import loses_member
-from hexdag_lab.lab.pull.region_merge import merge_blocks
 
 HERS = f"«{FOREST}→RandomForestClassifier()»"
 SVM = "svm = SVC()\nsvm_acc = svm.score(T)"

@@ -9,7 +9,7 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from hexdag_lab import Refused
-from hexdag_lab.lab.pull.region_merge import merge_module
+from hexdag_lab.judge.file_changes.pulling.region_merge import merge_module
 from tests.depth import examples
 
 KEEP, EDIT, DELETE, ADD = FATES = ("keep", "edit", "delete", "add a line below")

@@ -5,9 +5,15 @@ import json
 import pytest
 
 from hexdag_lab import Refused
-from hexdag_lab.lab.pull.changed_cells import merged_cells
+from hexdag_lab.judge.file_changes.pulling.changed_cells import merged_cells
+from hexdag_lab.judge.file_changes.pulling.region_merge import (
+    carry_over,
+    merge_blocks,
+    merge_cells,
+    merge_module,
+    with_user_edits,
+)
 from hexdag_lab.lab.pull.documents import document_of
-from hexdag_lab.lab.pull.region_merge import carry_over, merge_blocks, merge_cells, merge_module, with_user_edits
 from tests.notebook_files import notebook_text
 
 FIT = "model = Ridge(alpha=9, solver='svd')\nmodel.fit(X, y)\n"

@@ -3,8 +3,8 @@
 from hexdag_lab.core.evidence.finding import Finding
 from hexdag_lab.core.evidence.fix_summary import FixSummary
 from hexdag_lab.judge.file_changes.history.code import FileCode
+from hexdag_lab.judge.file_changes.pulling.changed_cells import read_cells
 from hexdag_lab.judge.plain_files.fixes.fix_run import propose_fix
-from hexdag_lab.lab.pull.changed_cells import read_cells
 
 CELLS = ["depth = 3", "scaler.fit(train)\nprint(len(test))\ntest = scaler.fit_transform(test)", "split(rows)"]
 REFIT = Finding("refitted_on_test", "failed", "The scaler <b>is</b> fitted again", cell=2, line=3, prompt=9)

@@ -9,11 +9,12 @@ import pytest
 import hexdag_lab as hx
 from extensions.judge.tests.plain_files.samples import write_rows
 from hexdag_lab.core.runs.early_stop import FirstFoldRule, StoppedAtFirstFold
+from hexdag_lab.judge.built_in_agents.base import BuiltInExperiments
+from hexdag_lab.judge.built_in_agents.time_budget import time_budget
 from hexdag_lab.judge.plain_files.rows.scorers import LibraryScorer
 from hexdag_lab.judge.plain_files.running.replay.inputs import FitsInput, LabelsInput, TableView
 from hexdag_lab.judge.plain_files.study.first_fold import is_reproduced, stop_if_hopeless
 from hexdag_lab.judge.plain_files.study.graph import score, search_score
-from hexdag_lab.lab.study.built_in import BuiltInExperiments, time_budget
 from hexdag_lab.scores.comparison import noise_of
 from hexdag_lab.worker.sandbox.confine import obstacle
 

@@ -7,9 +7,9 @@ from extensions.judge.tests.plain_files.fixes import CELLS, REFIT, SUMMARY, appr
 from extensions.judge.tests.plain_files.samples import notebook_text
 from hexdag_lab.core.evidence.fix_summary import FixSummary
 from hexdag_lab.core.machine.explain.diffs import versions_diff
+from hexdag_lab.judge.file_changes.pulling.changed_cells import read_cells
+from hexdag_lab.judge.file_changes.pulling.pull import write_version
 from hexdag_lab.judge.plain_files.study.earlier_studies import free_run_id, studies_of_file
-from hexdag_lab.lab.pull.changed_cells import read_cells
-from hexdag_lab.lab.pull.pull import write_version
 
 
 @pytest.fixture

@@ -7,10 +7,10 @@ import pytest
 
 from extensions.judge.tests.plain_files.samples import notebook_text
 from hexdag_lab.core.dag.cells import CELLS
+from hexdag_lab.judge.file_changes.pulling.pull import write_version
 from hexdag_lab.judge.plain_files.source import running_cell
 from hexdag_lab.judge.plain_files.source.reading import file_request
 from hexdag_lab.judge.plain_files.source.running_cell import RunningCell, wait_until_saved
-from hexdag_lab.lab.pull.pull import write_version
 
 OLD = "%matplotlib inline\nmodel = Ridge(alpha=9)"
 NEW = "%matplotlib inline\nfrom sklearn.svm import SVR\nmodel = SVR()"
@@ -30,7 +30,7 @@ def approved_run():
 
 @pytest.fixture
 def pair(tmp_path, monkeypatch):
-    monkeypatch.setattr("hexdag_lab.lab.pull.pull.plan_of", lambda _: None)
+    monkeypatch.setattr("hexdag_lab.judge.file_changes.pulling.pull.plan_of", lambda _: None)
     (tmp_path / "jupytext.toml").write_text('formats = "ipynb,py:percent"')
     notebook, script = tmp_path / "a.ipynb", tmp_path / "a.py"
     notebook.write_text(notebook_text(["load()", OLD, "score()"]))

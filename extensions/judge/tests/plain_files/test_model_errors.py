@@ -10,10 +10,10 @@ import hexdag_lab as hx
 from extensions.judge.tests.benchmarks.team import study_answer
 from extensions.judge.tests.plain_files.scored_files import AMOUNTS, WORDS, check_script
 from extensions.judge.tests.plain_files.visits import MODEL, READ, SPLIT, XY, visits, write_script
-from hexdag_lab.agents.assistants.tools.file_text import file_errors, file_findings
 from hexdag_lab.core.evidence.finding import caution, failed
 from hexdag_lab.core.runs.model_errors import ConfusionMatrix, ErrorGroup, ModelErrors, ResidualBin
 from hexdag_lab.core.studies.file_plan import FilePlan, TableColumn
+from hexdag_lab.judge.file_changes.experiments.file_text import file_errors, file_findings
 from hexdag_lab.judge.views.render.model_errors import errors_svgs
 
 PLAN = FilePlan("job.py", "/job.py", "/", "r2_score", 0.5, 1, "score()", "max", (1, 9), 450, 150, 3)

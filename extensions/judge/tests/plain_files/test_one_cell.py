@@ -10,12 +10,12 @@ import pytest
 import hexdag_lab as hx
 from extensions.judge.tests.plain_files.improved_notebook import CELLS, MODEL, SVC, slow, write
 from extensions.judge.tests.plain_files.improved_notebook import history as history
+from hexdag_lab.judge.file_changes.pulling.stale_prose import stale_prose
 from hexdag_lab.judge.plain_files.cell_search import Search
 from hexdag_lab.judge.plain_files.source import running_cell
 from hexdag_lab.judge.plain_files.source.reading import file_request
 from hexdag_lab.judge.plain_files.source.running_cell import RunningCell, find_notebook, wait_until_saved
 from hexdag_lab.judge.views.model.study_cell import study_cell
-from hexdag_lab.lab.pull.stale_prose import stale_prose
 from hexdag_lab.views.session.user_session import Identity, UserSession, outcome_of
 from tests.runtime.kit import until
 

@@ -16,6 +16,7 @@ from hexdag_lab.core.evidence.finding import failed, remark
 from hexdag_lab.core.runs.files import Files, LabLocation
 from hexdag_lab.core.studies.plan_parts import CodeContext, FirstRunFacts
 from hexdag_lab.judge.cli.improve_file import _read_request
+from hexdag_lab.judge.file_changes.pulling.pull import write_version
 from hexdag_lab.judge.plain_files.cell_search import Search
 from hexdag_lab.judge.plain_files.source.reading import file_request
 from hexdag_lab.judge.plain_files.source.request import with_options
@@ -24,7 +25,6 @@ from hexdag_lab.judge.plain_files.study.opening import open_file_study
 from hexdag_lab.judge.plain_files.study.options import StudyOptions
 from hexdag_lab.judge.views.model.study_cell import study_cell
 from hexdag_lab.lab.lab import connection_of
-from hexdag_lab.lab.pull.pull import write_version
 from hexdag_lab.lab.study.experimenters import agents_held_back
 from hexdag_lab.views.model.evidence import evidence_data
 from hexdag_lab.views.render.file_report import file_report

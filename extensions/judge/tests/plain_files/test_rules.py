@@ -8,12 +8,14 @@ import pytest
 
 from extensions.judge.tests.plain_files.samples import CELLS, MODEL, NEIGHBOURS, notebook_text, script_text
 from hexdag_lab.core.base.errors import Refused, SchemaError
-from hexdag_lab.core.dag.cells import after_fixed, statements_of
+from hexdag_lab.core.dag.cells import statements_of
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.code.slicing import leading_to, read_by
 from hexdag_lab.core.dag.regions import failing_place
 from hexdag_lab.core.evidence.verdict_rule import rows_to_settle
 from hexdag_lab.core.machine.studies.repeats import only_seeds
+from hexdag_lab.judge.file_changes.experiments.fixed_code import after_fixed
+from hexdag_lab.judge.file_changes.pulling.changed_cells import merged_cells, read_cells
 from hexdag_lab.judge.plain_files.nodes import leak_in
 from hexdag_lab.judge.plain_files.rows.labels import LabelPlace, TrueLabels, places_of, repeated_rows
 from hexdag_lab.judge.plain_files.rows.tables import write_column
@@ -21,7 +23,7 @@ from hexdag_lab.judge.plain_files.running.execution.running import Leniency
 from hexdag_lab.judge.plain_files.source.cells import PlainFile, cell_statements
 from hexdag_lab.judge.plain_files.source.reading import file_request
 from hexdag_lab.judge.plain_files.study.graph import graph
-from hexdag_lab.lab.pull.changed_cells import merged_cells, read_cells, read_document
+from hexdag_lab.lab.pull.documents import read_document
 
 RNG = np.random.default_rng(0)
 CLASSES, PRICES = RNG.integers(0, 3, 300), RNG.lognormal(size=300)

@@ -13,7 +13,7 @@ import hexdag_lab as hx
 from extensions.judge.tests.plain_files.samples import notebook_text
 from extensions.judge.tests.plain_files.visits import HEAD, MODEL, SPLIT, XY, write_script
 from hexdag_lab.core.dag.cells import statements_of
-from hexdag_lab.lab.pull.changed_cells import read_cells
+from hexdag_lab.judge.file_changes.pulling.changed_cells import read_cells
 
 RUNNER = """
 import json, sys

@@ -16,8 +16,8 @@ from hexdag_lab.core.evidence.row_changes import CostOfPass
 from hexdag_lab.core.runs.model_calls import Models
 from hexdag_lab.core.studies.plan_parts import PromptFacts
 from hexdag_lab.core.studies.prompt_literals import literals_in, with_template
-from hexdag_lab.core.studies.prompt_rules import check_prompt_change
-from hexdag_lab.core.studies.prompt_search import find_prompt_texts
+from hexdag_lab.judge.file_changes.experiments.prompt_rules import check_prompt_change
+from hexdag_lab.judge.file_changes.experiments.prompt_search import find_prompt_texts
 from hexdag_lab.judge.plain_files.judging.prompt_plan import refuse_unfit
 from hexdag_lab.judge.plain_files.prompts.changeable import find_changeable
 from hexdag_lab.judge.plain_files.prompts.halves import deal_rows, keys_of

@@ -9,8 +9,9 @@ import pytest
 
 CODE = """
 import sys
-from hexdag_lab.lab.study.step_writer import load_part
-print("hexdag_lab.judge.built_in_agents" in sys.modules, *(kind.name for kind in load_part("built_in_agents")))
+import hexdag_lab.lab.study.study
+from hexdag_lab.lab.file_support import built_in_names
+print("hexdag_lab.judge.built_in_agents" in sys.modules, *built_in_names())
 """
 
 

@@ -14,7 +14,7 @@ import hexdag_lab as hx
 from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
 from hexdag_lab.agents.assistants.tools.tools import call
 from hexdag_lab.judge.built_in_agents.tuner.agent import Tuning
-from hexdag_lab.lab.pull.pull import write_version
+from hexdag_lab.judge.file_changes.pulling.pull import write_version
 from hexdag_lab.lab.source_check import has_same_code
 from tests.runtime.kit import until
 

@@ -18,8 +18,8 @@ from hexdag_lab.lab.study.changes import offered_names, withheld_in
 from hexdag_lab.lab.study.experiment import Experiment
 from hexdag_lab.lab.study.study import Study
 from hexdag_lab.runtime.artifacts.shipping import Shipping
+from hexdag_lab.support.judge_registry import load_part
 
-from .file_text import code_text
 from .pages import WHOLE
 from .study_text import changeable, scored_nodes
 
@@ -59,7 +59,7 @@ def source_text(
 def experiment_text(study: Study, experiment: Experiment, name: str, shipping: Shipping) -> str:
     """Return the code of a node or a helper in an experiment, or else of all that make its score. Raises `Refused`."""
     if (plan := study.plan) is not None:
-        text = code_text(plan, experiment.cells, experiment.files)
+        text = load_part("code_text")(plan, experiment.cells, experiment.files)
         return framed_lines(text, f"source of {experiment.id}", WHOLE)
     dag, offered = experiment.dag, offered_names(shipping, study.terms.names)
     kept_back = withheld_in(study.feed.state, shipping)

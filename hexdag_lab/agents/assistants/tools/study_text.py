@@ -7,7 +7,7 @@ import time
 from bisect import bisect_right
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import groupby
-from typing import Any
+from typing import Any, cast
 
 from hexdag_lab.agents.prompts.context import framed, framed_lines
 from hexdag_lab.core.base.safe_text import safe_line
@@ -35,10 +35,10 @@ from hexdag_lab.lab.study.experiment import Experiment
 from hexdag_lab.lab.study.study import Study
 from hexdag_lab.runtime.artifacts.shipping import Shipping
 from hexdag_lab.serialization.preview import Preview, parts_of
+from hexdag_lab.support.judge_registry import load_part
 from hexdag_lab.worker.failures import last_own_line, shortened
 
 from .assistant_view import pictures_in
-from .file_text import file_errors, file_findings, file_inputs, file_rules
 from .pages import WHOLE
 
 ERROR, LINE, PRINTS = 200, 100, 120  #: characters of each in the short answer about an experiment
@@ -76,7 +76,7 @@ def overview(study: Study) -> dict[str, Any]:
         return answer
     count = "any number of" if terms.max_experiments is None else terms.experiments - record.used
     left = f"{count} experiments, {span(record.seconds_left(time.time()))}"
-    rules = _node_rules(state.dag, terms) if terms.plan is None else file_rules(terms.plan, study.cells)
+    rules = _node_rules(state.dag, terms) if terms.plan is None else load_part("file_rules")(terms.plan, study.cells)
     if terms.sandbox is not None and not terms.subject.holdout.is_in_code:  # no code of an agent runs there
         rules.append(f"Sandbox: {'; '.join(terms.sandbox.allows())}.")
     if terms.holdout:
@@ -126,7 +126,7 @@ def checks(study: Study) -> dict[str, str]:
     # Later, experiments and notes need that room, and tell more than the unchanged file does.
     if study.plan is None or not study.open or len(study.experiments) > MAX_LISTED:
         return {}
-    return file_findings(study.plan) | file_errors(study.plan)
+    return cast(dict[str, str], load_part("file_checks")(study.plan))
 
 
 def history(study: Study) -> dict[str, Any]:
@@ -186,7 +186,7 @@ def scored_nodes(study: Study, dag: Dag) -> frozenset[str]:
 def inputs_text(study: Study, experiment: Experiment) -> str:
     """Describe the results that the changeable nodes take from fixed nodes: shapes, columns and types."""
     if study.plan is not None:
-        return file_inputs(study.plan)
+        return cast(str, load_part("file_inputs")(study.plan))
     names = readable(study.feed.state.dag, study.terms.may_change) - {*study.terms.may_change}
     texts = {name: value_text(experiment.preview(name), rows=False) for name in sorted(names)}
     return "\n".join(framed_lines(f"{name}: {text or 'not shown'}", name, INPUT) for name, text in texts.items())

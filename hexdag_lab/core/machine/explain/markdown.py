@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from html import escape
-from itertools import accumulate
 from typing import NamedTuple
 
 from hexdag_lab.core.base.safe_text import safe, safe_line
@@ -76,7 +75,7 @@ def pull_request(
     if outline.test is not None:
         above += _test(outline.test)
     if tried:
-        above += ["In its trial:", "\n".join([_fence_for(tried), *map(safe, tried), _fence_for(tried)])]
+        above += ["In its trial:", "\n".join([fence_for(tried), *map(safe, tried), fence_for(tried)])]
     if evidence is not None:
         above.append(_verdict(evidence))
     if proposal.fix is not None:
@@ -104,7 +103,7 @@ def pull_request(
     head, tail = ("\n\n".join(filter(None, blocks)) for blocks in (above, below))
     if not diff:
         return PullRequest(f"{head}\n\n", f"{tail}\n")
-    fence = _fence_for(diff)
+    fence = fence_for(diff)
     return PullRequest(f"{head}\n\n{fence}diff\n", f"\n{fence}\n\n{tail}\n")
 
 
@@ -120,19 +119,6 @@ def with_code(text: str) -> str:
     for index in range(0, len(parts), 2):  # the odd parts are code, in which markup has no effect
         parts[index] = escape(_MARKUP.sub(r"\\\g<0>", parts[index]), quote=False)
     return "".join(parts)
-
-
-def diff_fold(heading: str, diff: Sequence[str], max_bytes: int) -> str:
-    """Return a diff behind a fold, as far as it fits. Its lines stay text."""
-    lines = list(map(safe, diff))
-    room = max_bytes - 2 * len(_fence_for(lines))
-    sizes = accumulate(len(line.encode(errors="replace")) + 1 for line in lines)
-    shown = lines[: sum(size <= room for size in sizes)]
-    fence = _fence_for(shown)
-    block = "\n".join([f"{fence}diff", *shown, fence])
-    if len(shown) < len(lines):
-        block += f"\n\nThe diff is too long to show whole: these are {len(shown):,} of its {len(lines):,} lines."
-    return f"<details><summary>{escape(safe_line(heading))}</summary>\n\n{block}\n\n</details>"
 
 
 def changed_words(diff: Sequence[str]) -> str:
@@ -224,7 +210,7 @@ def _list(items: Iterable[str]) -> str:
     return "\n".join(f"- {item}" for item in items)
 
 
-def _fence_for(lines: Sequence[str]) -> str:
+def fence_for(lines: Sequence[str]) -> str:
     """Return more backticks than the code has in a row, so that it cannot end its block."""
     longest = max((len(run) for line in lines for run in re.findall("`+", line)), default=0)
     return "`" * max(3, longest + 1)

@@ -16,9 +16,15 @@ PARTS = {
     "CellWaves": "widgets:CellWaves",
     "History": "widgets:History",
     # for the lab and its magics
-    "built_in_agents": "built_in_agents.listing:BUILT_IN_AGENTS",
     "built_in_agent": "built_in_agents.listing:built_in_agent",
     "built_in_names": "built_in_agents.listing:built_in_names",
     "file_support": "file_changes.support:SUPPORT",
+    "file_builder": "file_changes.experiments.builders:file_builder",
+    "rebuild": "plain_files.study.smaller:rebuild",
     "record_calls_of": "plain_files.prompts.kernel_calls:record_calls_of",
+    # for the tools of agents
+    "code_text": "file_changes.experiments.file_text:code_text",
+    "file_checks": "file_changes.experiments.file_text:file_checks",
+    "file_inputs": "file_changes.experiments.file_text:file_inputs",
+    "file_rules": "file_changes.experiments.file_text:file_rules",
 }

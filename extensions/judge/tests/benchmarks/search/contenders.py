@@ -16,7 +16,7 @@ from typing import Any
 import numpy as np
 
 from extensions.judge.tests.benchmarks.search.tasks import Task
-from hexdag_lab.lab.pull.changed_cells import read_cells
+from hexdag_lab.judge.file_changes.pulling.changed_cells import read_cells
 
 HERE = Path(__file__).parent
 OURS = ("ours-lightgbm", "ours-sklearn")

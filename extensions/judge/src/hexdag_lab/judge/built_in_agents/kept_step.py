@@ -1,16 +1,13 @@
-"""How a smaller proposal asks the built-in agents to write one of its steps again."""
+"""`KeptStep`: what a built-in agent is told when a smaller proposal asks it to write one of its steps again."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import NamedTuple, Protocol
+from typing import NamedTuple
 
 from hexdag_lab.core.dag.regions import RegionTexts
 from hexdag_lab.core.runs.change_summary import ChangeSummary
 from hexdag_lab.core.studies.file_plan import FilePlan
-from hexdag_lab.support.judge_registry import load_part
-
-from .experiment import Experiment
+from hexdag_lab.lab.study.experiment import Experiment
 
 
 class KeptStep(NamedTuple):
@@ -31,19 +28,3 @@ class KeptStep(NamedTuple):
     before: RegionTexts
     after: RegionTexts
     search: Experiment | None
-
-
-class StepWriter(Protocol):
-    """The part of `BuiltInExperiments` that a smaller proposal uses."""
-
-    def write_again(self, step: KeptStep, regions: RegionTexts) -> RegionTexts | None:
-        """Return `regions` with the change of a step; None if it is not of this agent's kind, or no longer fits."""
-
-
-def write_again(step: KeptStep, regions: RegionTexts) -> RegionTexts | None:
-    """Return `regions` with the change of a step, from the first built-in agent that can write it; else None."""
-    kinds: Sequence[type[StepWriter]] = load_part("built_in_agents")
-    for kind in kinds:
-        if (written := kind().write_again(step, regions)) is not None:
-            return written
-    return None

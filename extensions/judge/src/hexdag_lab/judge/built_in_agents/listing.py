@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from hexdag_lab.agents import Agent
 from hexdag_lab.core.studies.file_plan import FilePlan
-from hexdag_lab.lab.study.built_in import BuiltInExperiments
 
+from .base import BuiltInExperiments
 from .feature_finder.agent import FeatureFinding
 from .prompt_writer.agent import PromptWriting
 from .tuner.agent import Tuning

@@ -23,7 +23,6 @@ from hexdag_lab.cli.follow_study import follow_study, say_detached
 from hexdag_lab.cli.named_agents import named_reviewers
 from hexdag_lab.cli.parser import improving_lab, must_exist, screen
 from hexdag_lab.cli.questions import is_yes, typed_answer
-from hexdag_lab.cli.study_limits import ADD_AGAIN, advice_on_limits, asks_for_other_limits, is_short_search
 from hexdag_lab.core.base.errors import LabInUse, Refused
 from hexdag_lab.core.base.safe_text import safe, safe_line
 from hexdag_lab.core.base.wording import listed, span
@@ -37,6 +36,7 @@ from hexdag_lab.core.studies.file_plan import SHORT_SEARCH, FilePlan
 from hexdag_lab.core.studies.plan_text import finding_rows, format_rows
 from hexdag_lab.core.studies.terms import DEFAULT_EXPERIMENTS, DEFAULT_REPEATS, UNLIMITED, describe_count
 from hexdag_lab.core.votes.ballot import Choice
+from hexdag_lab.judge.built_in_agents.base import BuiltInExperiments
 from hexdag_lab.judge.cli.folder_lock import lock_working_directory
 from hexdag_lab.judge.cli.progress_line import ProgressLine
 from hexdag_lab.judge.cli.smaller import ask_about_columns, ask_about_parts, other_answers
@@ -55,12 +55,12 @@ from hexdag_lab.judge.views.render.terminal_verdict import print_verdict
 from hexdag_lab.lab import Lab, ProposalHandle, Study
 from hexdag_lab.lab.connection.blob_users import sqlite_path
 from hexdag_lab.lab.lab import DEFAULT_STORE
-from hexdag_lab.lab.study.built_in import BuiltInExperiments
 from hexdag_lab.runtime.pools.local.head_start import expecting_lab
 from hexdag_lab.views.model.changed_rows import add_row_texts
 from hexdag_lab.views.render import terminal, terminal_study
 
 from .fix_file import NO_FIX, has_fix, offer_fix
+from .study_limits import ADD_AGAIN, advice_on_limits, asks_for_other_limits, is_short_search
 
 Data = dict[str, Any]
 WORKER_MODULES = ("hexdag_lab.judge.plain_files.study.graph", "sklearn.metrics")  #: that each worker of a study needs

@@ -5,17 +5,10 @@ from __future__ import annotations
 import argparse
 from math import ceil
 
-from hexdag_lab.core.studies.terms import StudyTerms, experiment_limit, parent_of
+from hexdag_lab.core.studies.terms import StudyTerms, parent_of
 from hexdag_lab.lab.file_support import built_in_names
-from hexdag_lab.lab.study.short_search import NIGHT
 
 ADD_AGAIN = "To search with your limits, add --again to this command."
-
-
-def limits_of(options: argparse.Namespace) -> tuple[int, float]:
-    """Return the number of experiments and the seconds that were asked for, or else those of a night."""
-    experiments = experiment_limit(options.experiments, options.seconds)
-    return experiments, NIGHT if options.seconds is None else options.seconds
 
 
 def is_short_search(options: argparse.Namespace) -> bool:

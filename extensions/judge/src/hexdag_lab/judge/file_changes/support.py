@@ -10,10 +10,10 @@ from hexdag_lab.core.studies.plan_parts import HoldoutUses
 from hexdag_lab.lab.connection.connection import Connection
 from hexdag_lab.lab.file_support import FileSupport
 
+from .experiments.short_search import seconds_to_add
 from .history.answers import answers_for, log_of, remember, remember_approval
 from .history.old_runs import text_of_run
 from .history.uses import find_uses_beside
-from .tidying.tidy import tidy
 
 if TYPE_CHECKING:
     from hexdag_lab.lab.pull.pull import Pulled
@@ -27,11 +27,11 @@ def present_uses(connection: Connection, run: RunState, known: HoldoutUses) -> H
     return find_uses_beside(log, run.run, known)
 
 
-def pull_and_record(connection: Connection, run: RunState, target: Path) -> Pulled:
-    """Write a run's changes into its file, as a version in that file's history."""
+def pull_file(connection: Connection, run: RunState, target: Path, check: bool) -> Pulled:
+    """Write a run's changes into its file, as a version in that file's history. `check` writes nothing."""
     from .history.pulls import pull  # libcst is slow to load
 
-    return pull(connection, run, target, check=False)
+    return pull(connection, run, target, check=check)
 
 
-SUPPORT = FileSupport(answers_for, remember, remember_approval, present_uses, text_of_run, pull_and_record, tidy)
+SUPPORT = FileSupport(answers_for, remember, remember_approval, present_uses, text_of_run, seconds_to_add, pull_file)

@@ -7,8 +7,8 @@ from functools import partial
 from pathlib import Path
 
 from hexdag_lab.core.evidence.finding import caution
+from hexdag_lab.judge.plain_files.study.reviewers import check_reviewers
 from hexdag_lab.lab import Lab
-from hexdag_lab.lab.study.reviewers import check_reviewers
 
 from .cell_search import Opening, Search
 from .improve import prepare_study

@@ -11,7 +11,7 @@ from hexdag_lab.judge.file_changes.histories import history_in_store, open_histo
 from hexdag_lab.judge.file_changes.history.history import FileHistory
 from hexdag_lab.lab import Lab
 from hexdag_lab.lab.lab import DEFAULT_STORE
-from hexdag_lab.lab.pull.changed_cells import read_document
+from hexdag_lab.lab.pull.documents import read_document
 from hexdag_lab.lab.tracebacks import short_refusals
 
 from .running.confinement.child import INSIDE

@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING
 from hexdag_lab.agents import Agent
 from hexdag_lab.core.evidence.finding import caution, remark
 from hexdag_lab.core.runs.sandbox import Sandbox
+from hexdag_lab.judge.plain_files.study.reviewers import check_reviewers
 from hexdag_lab.lab import Lab, Study
-from hexdag_lab.lab.study.reviewers import check_reviewers
 from hexdag_lab.lab.tracebacks import short_refusals
 
 from .cell_search import Opening, Search

@@ -15,8 +15,9 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from hexdag_lab.core.base.errors import SchemaError
-from hexdag_lab.core.dag.cells import after_fixed, numbered, place, statements_of
-from hexdag_lab.core.dag.looks import FOLD_IS_HIDDEN, split_look
+from hexdag_lab.core.dag.cells import numbered, place, statements_of
+from hexdag_lab.judge.file_changes.experiments.fixed_code import after_fixed
+from hexdag_lab.judge.file_changes.experiments.looks import FOLD_IS_HIDDEN, split_look
 from hexdag_lab.worker import context
 from hexdag_lab.worker.sandbox.confine import obstacle
 

@@ -18,11 +18,12 @@ from hexdag_lab.core.runs.change_summary import FeatureChange
 from hexdag_lab.core.runs.experiment import STOPPED
 from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.core.studies.file_plan import FilePlan
+from hexdag_lab.judge.built_in_agents.base import BuiltInExperiments
+from hexdag_lab.judge.built_in_agents.kept_step import KeptStep
+from hexdag_lab.judge.built_in_agents.time_budget import time_budget
 from hexdag_lab.judge.built_in_agents.tuner.families import BY_CLASS
 from hexdag_lab.judge.built_in_agents.tuner.reading import called_name, nodes_in
-from hexdag_lab.lab.study.built_in import BuiltInExperiments, time_budget
 from hexdag_lab.lab.study.experiment import Experiment
-from hexdag_lab.lab.study.step_writer import KeptStep
 from hexdag_lab.lab.study.study import Study
 from hexdag_lab.lab.study.turns import built_in_teammates
 

@@ -13,7 +13,7 @@ from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.runs.model_calls import ModelRoute
 from hexdag_lab.core.studies.terms import StudyTerms
-from hexdag_lab.lab.study.built_in import BuiltInExperiments
+from hexdag_lab.judge.built_in_agents.base import BuiltInExperiments
 from hexdag_lab.lab.study.study import Study
 from hexdag_lab.runtime.artifacts.shipping import Shipping
 

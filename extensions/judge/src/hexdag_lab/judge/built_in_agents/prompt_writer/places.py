@@ -16,8 +16,8 @@ from hexdag_lab.core.dag.regions import regions_in
 from hexdag_lab.core.machine.studies.scope import chain
 from hexdag_lab.core.studies.plan_parts import PromptFacts
 from hexdag_lab.core.studies.prompt_literals import StringLiteral, literals_in, with_template
-from hexdag_lab.core.studies.prompt_search import SAMPLED_PROMPTS, find_prompt_texts, is_in_most, is_sentence
-from hexdag_lab.core.studies.prompt_template import PromptTemplate, style_of
+from hexdag_lab.core.studies.prompt_template import PromptTemplate, is_sentence, style_of
+from hexdag_lab.judge.file_changes.experiments.prompt_search import SAMPLED_PROMPTS, find_prompt_texts, is_in_most
 from hexdag_lab.lab.source_change import source_of
 from hexdag_lab.lab.study.experiment import Experiment
 from hexdag_lab.lab.study.study import Study

@@ -9,8 +9,8 @@ from hexdag_lab.core.base.errors import HexdagError, Refused
 from hexdag_lab.core.runs.change_summary import DescribedChange
 from hexdag_lab.core.runs.model_calls import ModelRoute
 from hexdag_lab.core.runs.run import NodeState
-from hexdag_lab.core.studies.prompt_rules import copies_row
 from hexdag_lab.core.studies.prompt_template import PromptTemplate, flattened
+from hexdag_lab.judge.file_changes.experiments.prompt_rules import copies_row
 from hexdag_lab.lab.study.experiment import Experiment
 from hexdag_lab.lab.study.study import Study
 from hexdag_lab.lab.study.wrong_rows import WrongRows

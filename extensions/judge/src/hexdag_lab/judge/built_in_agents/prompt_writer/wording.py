@@ -8,8 +8,8 @@ from collections.abc import Sequence
 from itertools import zip_longest
 
 from hexdag_lab.core.base.wording import listed, shortened
-from hexdag_lab.core.studies.prompt_rules import copies_row
 from hexdag_lab.core.studies.prompt_template import MARK, PromptTemplate, flattened
+from hexdag_lab.judge.file_changes.experiments.prompt_rules import copies_row
 from hexdag_lab.lab.study.wrong_rows import WrongRow
 
 from .layouts import PromptParts, names_all

@@ -27,13 +27,14 @@ from hexdag_lab.core.runs.change_summary import ModelChange
 from hexdag_lab.core.studies.file_plan import FilePlan
 from hexdag_lab.core.studies.plan_parts import ModelInput
 from hexdag_lab.core.studies.terms import StudyTerms
+from hexdag_lab.judge.built_in_agents.base import BuiltInExperiments
+from hexdag_lab.judge.built_in_agents.kept_step import KeptStep
+from hexdag_lab.judge.built_in_agents.time_budget import time_budget
+from hexdag_lab.judge.file_changes.pulling.changed_cells import read_cells
 from hexdag_lab.judge.file_changes.tidying.tidy import loses_member, tidy
-from hexdag_lab.lab.pull.changed_cells import read_cells
 from hexdag_lab.lab.source_change import source_of
-from hexdag_lab.lab.study.built_in import BuiltInExperiments, time_budget
 from hexdag_lab.lab.study.changes import offered_names
 from hexdag_lab.lab.study.experiment import Experiment
-from hexdag_lab.lab.study.step_writer import KeptStep
 from hexdag_lab.lab.study.study import Study
 from hexdag_lab.runtime.artifacts.shipping import Shipping
 

@@ -13,20 +13,22 @@ from textwrap import dedent, indent
 from hexdag_lab.core.base.encoding import text_of
 from hexdag_lab.core.base.errors import Refused, SchemaError
 from hexdag_lab.core.base.limits import MOST_SOURCE, limited_nesting
-from hexdag_lab.core.dag.cells import CELLS, after_fixed, cells_in, files_in, is_notebook, place, statements_of
+from hexdag_lab.core.dag.cells import CELLS, cells_in, files_in, is_notebook, place, statements_of
 from hexdag_lab.core.dag.changeset import Changeset, NodeChange
 from hexdag_lab.core.dag.code.proposed_text.parsing import unfenced
 from hexdag_lab.core.dag.code.secrets import masked_code
 from hexdag_lab.core.dag.code.syntax import parsed
-from hexdag_lab.core.dag.looks import mark_look
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.regions import RegionKey, region_name, regions_in, tidying_in, with_regions, with_tidying
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.studies.evolve_studies import is_built_in, study_of
 from hexdag_lab.core.studies.file_plan import FilePlan
 from hexdag_lab.core.studies.prompt_literals import is_code
-from hexdag_lab.core.studies.prompt_rules import check_prompt_change
-from hexdag_lab.lab.file_support import file_support
+from hexdag_lab.judge.file_changes.tidying.tidy import tidy
+
+from .fixed_code import after_fixed
+from .looks import mark_look
+from .prompt_rules import check_prompt_change
 
 
 @limited_nesting()
@@ -55,7 +57,6 @@ def cell_change(
     if not look:
         is_ours = is_built_in(state, by)
         earlier = tidying_in(like or base)
-        tidy = file_support().tidy
         with suppress(RecursionError):  # the user's expression is too deep to follow, which is no reason to refuse
             tidying = tidy(plan, regions_in(baseline), regions_in(base), regions, earlier, is_built_in=is_ours)
             new = with_tidying(new, tidying)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
+from hexdag_lab.agents.assistants.tools.pages import WHOLE
 from hexdag_lab.agents.prompts.context import framed_lines
 from hexdag_lab.core.base.wording import counted, first_lines, listed, shortened
 from hexdag_lab.core.dag.cells import cells_text
@@ -12,8 +13,6 @@ from hexdag_lab.core.dag.code.packages import not_installed
 from hexdag_lab.core.dag.code.secrets import masked_code
 from hexdag_lab.core.evidence.finding import worst_first
 from hexdag_lab.core.studies.file_plan import FilePlan, TableColumn
-
-from .pages import WHOLE
 
 MAX_COLUMNS = 100  #: of one role that are named
 MAX_TYPES = 12  #: among these
@@ -78,6 +77,11 @@ def _prompt_rules(plan: FilePlan, whole: str) -> list[str]:
         f"An experiment asks {plan.model_name} about {plan.train_rows:,} rows, and costs money, so try few.",
         "Of two prompts that do equally well, the shorter is better. There is nothing to `inspect`.",
     ]
+
+
+def file_checks(plan: FilePlan) -> dict[str, str]:
+    """Return what the checks of the file have found, as part of an answer."""
+    return file_findings(plan) | file_errors(plan)
 
 
 def file_findings(plan: FilePlan) -> dict[str, str]:

@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
+import ast
+import json
 import re
 from collections.abc import Iterable, Iterator, Sequence
 
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.base.wording import listed, shortened
+from hexdag_lab.core.dag.cells import statements_of
 from hexdag_lab.core.dag.regions import RegionKey
-
-from .plan_parts import PromptText
-from .prompt_literals import StringLiteral, literals_in, without_texts
-from .prompt_template import PromptTemplate
+from hexdag_lab.core.studies.plan_parts import PromptText
+from hexdag_lab.core.studies.prompt_literals import StringLiteral, is_code, is_json, literals_in
+from hexdag_lab.core.studies.prompt_template import PromptTemplate
 
 MIN_WORDS_OF_ROW = 3  #: a shorter input may be in a prompt by chance
 MAX_WORDS_OF_ROW = 12  #: so many words in a row are a copy, also of a longer input
@@ -91,3 +93,12 @@ def _phrases_of(row: str) -> Iterator[str]:
     if len(words) >= MIN_WORDS_OF_ROW:
         for first in range(max(1, len(words) - MAX_WORDS_OF_ROW + 1)):
             yield f" {' '.join(words[first : first + MAX_WORDS_OF_ROW])} "
+
+
+def without_texts(key: RegionKey, region: str, literals: Iterable[StringLiteral]) -> str:
+    """Return what is equal for two regions if they differ only in some of their strings, and in their layout."""
+    for literal in sorted(literals, key=lambda literal: -literal.start):
+        region = f'{region[: literal.start]}""{region[literal.end :]}'
+    if is_code(key):
+        return "\n".join(map(ast.dump, statements_of(region)))
+    return json.dumps(json.loads(region)) if is_json(key) else region.strip()

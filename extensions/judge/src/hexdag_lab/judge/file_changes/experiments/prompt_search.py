@@ -2,16 +2,14 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Container, Iterator, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
 from hexdag_lab.core.dag.regions import RegionTexts
-
-from .plan_parts import PromptText
-from .prompt_literals import literals_in
-from .prompt_template import PromptTemplate, flattened
+from hexdag_lab.core.studies.plan_parts import PromptText
+from hexdag_lab.core.studies.prompt_literals import literals_in
+from hexdag_lab.core.studies.prompt_template import PromptTemplate, flattened, is_sentence
 
 SAMPLED_PROMPTS = 20
 MIN_SHARE_OF_PROMPTS = 0.4  #: a chain has two kinds of requests
@@ -46,12 +44,6 @@ def is_in_most(template: PromptTemplate, prompts: Sequence[str], min_share: floa
     sample = prompts[:: len(prompts) // SAMPLED_PROMPTS | 1]
     count = sum(template.is_in(flattened(prompt), min_share=min_share) for prompt in sample)
     return count > MIN_SHARE_OF_PROMPTS * len(sample)
-
-
-def is_sentence(template: PromptTemplate) -> bool:
-    """Return whether a string may be a prompt. A single word is a role, a column or a label."""
-    has_words = re.search(r"[^\W\d_]", template.text) is not None
-    return has_words and (bool(template.placeholders) or re.search(r"[\s:。？：]", template.text) is not None)
 
 
 def _sentences_in(regions: RegionTexts) -> Iterator[FoundText]:

@@ -7,7 +7,6 @@ from math import ceil
 from hexdag_lab.core.machine.studies.state import StudyState
 from hexdag_lab.core.studies.file_plan import SHORT_SEARCH
 
-NIGHT = 8 * 3600.0  #: seconds, if nobody waits for the study
 MIN_FITS = 5  #: how often the unchanged cells could run in a short search
 MIN_PROMPT_SEARCH = 1800.0  #: seconds; an experiment that is cut off has been paid for in vain
 MIN_PASSES = 30  #: of the present prompt; a better one is often much longer, and so slower

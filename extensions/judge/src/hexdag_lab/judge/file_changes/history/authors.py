@@ -62,7 +62,7 @@ def credit_for(log: HistoryLog, old: FileCode, new: FileCode) -> Credit:
 
 
 def _versions_to_pull(state: RunState) -> Sequence[Version]:
-    from hexdag_lab.lab.pull.pull import versions_to_pull  # libcst is slow to load
+    from hexdag_lab.judge.file_changes.pulling.pull import versions_to_pull  # libcst is slow to load
 
     return versions_to_pull(state)
 

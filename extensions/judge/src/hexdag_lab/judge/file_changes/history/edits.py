@@ -15,9 +15,9 @@ from hexdag_lab.core.base.secrets import HIDDEN, is_same_but_for_masks
 from hexdag_lab.core.dag.cells import is_notebook
 from hexdag_lab.core.dag.code.secrets import masked_code
 from hexdag_lab.core.dag.code.syntax import lines_of
+from hexdag_lab.judge.file_changes.pulling.changed_cells import FileEdit, cells_that_run, encode_script
 from hexdag_lab.lab.pull.cells import SourceCell
-from hexdag_lab.lab.pull.changed_cells import FileEdit, cells_that_run, encode_script, read_document
-from hexdag_lab.lab.pull.documents import Document, document_of
+from hexdag_lab.lab.pull.documents import Document, document_of, read_document
 from hexdag_lab.lab.pull.notebook_json import with_cells, without_outputs
 
 from .code import FileCode, code_lines, is_same_version, statement_keys

@@ -9,7 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from hexdag_lab.core.base.errors import HexdagError
-from hexdag_lab.lab.pull.changed_cells import read_cells
+from hexdag_lab.judge.file_changes.pulling.changed_cells import read_cells
 from hexdag_lab.runtime.journal.file_journal import HistoryEntry, present_path
 
 from .code import FileCode, statement_keys

@@ -25,15 +25,9 @@ from hexdag_lab.core.evidence.file_history import (
 )
 from hexdag_lab.lab.connection.connection import Connection
 from hexdag_lab.ports import Row
-from hexdag_lab.runtime.journal.file_journal import (
-    HistoryEntry,
-    HistoryHead,
-    append_rows,
-    read_index,
-    read_rows,
-    write_index,
-)
+from hexdag_lab.runtime.journal.file_journal import HistoryEntry, read_index, write_index
 
+from .chain import HistoryHead, append_rows, read_rows
 from .code import FileCode
 from .locating import entry_at, entry_of, free_id
 from .old_runs import OldVersion, old_versions

@@ -20,8 +20,8 @@ from hexdag_lab.core.evidence.file_history import FileVersionScored, RecordedSco
 from hexdag_lab.core.machine.state import RunState, Version
 from hexdag_lab.core.studies.file_plan import FilePlan
 from hexdag_lab.core.studies.terms import is_study, parent_of
+from hexdag_lab.judge.file_changes.pulling.region_merge import script_versions
 from hexdag_lab.lab.connection.connection import Connection
-from hexdag_lab.lab.pull.region_merge import script_versions
 from hexdag_lab.lab.run_index import run_rows
 from hexdag_lab.lab.source_check import has_same_code, plan_of, present_path
 

@@ -10,9 +10,9 @@ from typing import NamedTuple
 
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.dag.cells import is_notebook
+from hexdag_lab.judge.file_changes.pulling.changed_cells import FileEdit, cells_that_run, paired_edit, read_cells
 from hexdag_lab.lab.pull.cells import SourceCell
-from hexdag_lab.lab.pull.changed_cells import FileEdit, cells_that_run, paired_edit, read_cells, read_document
-from hexdag_lab.lab.pull.documents import document_of
+from hexdag_lab.lab.pull.documents import document_of, read_document
 from hexdag_lab.lab.pull.pairs import paired_with
 
 from .code import statement_keys
@@ -99,7 +99,7 @@ def _script_cells(text: str) -> Iterator[str | None]:
 
 def edits_of_pair(of_file: Sequence[FileEdit], path: Path) -> tuple[list[FileEdit], list[str]]:
     """Return the edits of a restore for both halves of a pair, and name each half that stays old. Raises `Refused`."""
-    from hexdag_lab.lab.pull.pull import with_pair  # libcst is slow to load
+    from hexdag_lab.judge.file_changes.pulling.pull import with_pair  # libcst is slow to load
 
     present = present_cells(path) if path.exists() else PresentCells({})
     if present.source is None:

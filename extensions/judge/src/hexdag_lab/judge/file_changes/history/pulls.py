@@ -9,14 +9,15 @@ from contextlib import contextmanager, nullcontext, suppress
 from pathlib import Path
 
 from hexdag_lab.core.base.errors import HexdagError
-from hexdag_lab.core.dag.cells import ANSWERS, CELLS, NEW_CALLS, cells_in, files_in, has_regions
+from hexdag_lab.core.dag.cells import ANSWERS, CELLS, NEW_CALLS, cells_in, files_in
 from hexdag_lab.core.evidence.file_history import AnswersRecorded, RecordedScore
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.studies.prompt_literals import is_code
+from hexdag_lab.judge.file_changes.pulling import pull as files
+from hexdag_lab.judge.file_changes.pulling.changed_cells import cells_that_run
 from hexdag_lab.lab.connection.connection import Connection
-from hexdag_lab.lab.pull import pull as files
-from hexdag_lab.lab.pull.changed_cells import cells_that_run
 from hexdag_lab.lab.pull.documents import document_of
+from hexdag_lab.lab.pull.pull import Pulled
 from hexdag_lab.lab.source_check import changed_sources, plan_of
 
 from .authors import versions_missing_in
@@ -28,12 +29,11 @@ from .reading import read_code
 from .recording import copy_score, record_code, record_score
 
 
-def pull(connection: Connection, state: RunState, target: Path, *, check: bool) -> files.Pulled:
+def pull(connection: Connection, state: RunState, target: Path, *, check: bool) -> Pulled:
     """Write a run's changes into a file, the modules that it imports, or a folder: see `Run.pull`."""
-    node = state.dag.nodes.get(CELLS)
-    if check or not has_regions(node):
-        return files.pull(connection, state, target, check=check)
-    file = target / node.params["file"] if target.is_dir() else target
+    if check:
+        return files.pull(connection, state, target, check=True)
+    file = target / state.dag.nodes[CELLS].params["file"] if target.is_dir() else target
     with _recording(connection, state, state.version, file, by_editor=False) as notes:
         pulled = files.pull(connection, state, target, check=False)
     return pulled._replace(notes=(*pulled.notes, *notes))

@@ -13,7 +13,7 @@ from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.dag.cells import Prompts, statements_of
 from hexdag_lab.core.dag.code.own_code import THIS, is_library_file, package_of
 from hexdag_lab.core.dag.code.syntax import attribute_chain, string_of
-from hexdag_lab.lab.pull.changed_cells import read_cells
+from hexdag_lab.judge.file_changes.pulling.changed_cells import read_cells
 
 from .code import FileCode
 from .paired import present_cells

@@ -17,7 +17,7 @@ from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.base.wording import listed
 from hexdag_lab.core.dag.cells import is_notebook
 from hexdag_lab.core.evidence.file_history import FileBytesSaved
-from hexdag_lab.lab.pull.changed_cells import FileEdit
+from hexdag_lab.judge.file_changes.pulling.changed_cells import FileEdit
 from hexdag_lab.lab.pull.interrupted import recover
 
 from .code import FileCode, changed_settings
@@ -81,7 +81,7 @@ def _spell(verb: str, number: int, command: Sequence[str]) -> str:
 
 def restore(log: HistoryLog, version: FileVersion, *, by: str | None, open_cells: Sequence[str] | None) -> Restored:
     """Write the code of a version, as a new one: see `FileHistory.restore`."""
-    from hexdag_lab.lab.pull.pull import write_edits  # libcst is slow to load
+    from hexdag_lab.judge.file_changes.pulling.pull import write_edits  # libcst is slow to load
 
     path = log.path
     notes = recover(path.parent)

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.lab.kernel import current_shell
-from hexdag_lab.lab.pull.changed_cells import read_document
+from hexdag_lab.lab.pull.documents import read_document
 
 from .code import keys_by_cell
 from .version import FileVersion

@@ -11,7 +11,6 @@ from pathlib import Path
 from typing import NamedTuple
 
 from hexdag_lab.core.base.errors import Refused
-from hexdag_lab.core.base.limits import check_file
 from hexdag_lab.core.dag.cells import CELLS, files_in, is_notebook, is_run
 from hexdag_lab.core.dag.code.secrets import masked_code
 from hexdag_lab.core.dag.code.syntax import lines_of
@@ -19,10 +18,10 @@ from hexdag_lab.core.dag.regions import tidied_regions
 from hexdag_lab.core.machine.state import Version
 from hexdag_lab.core.studies.file_plan import FilePlan
 from hexdag_lab.core.studies.prompt_literals import is_code
+from hexdag_lab.lab.pull.documents import Document, document_of, read_document, text_document
+from hexdag_lab.lab.pull.notebook_json import source_of, without_outputs
 from hexdag_lab.lab.source_check import module_path
 
-from .documents import Document, document_of, text_document
-from .notebook_json import source_of, without_outputs
 from .region_merge import TextsOverTime, contains, merge_blocks, merge_cells, merge_module, merge_text_file
 
 
@@ -46,28 +45,6 @@ def cells_that_run(document: Document) -> dict[int, str]:
         return {1: document.cells[0].text}
     cells = json.loads(document.data)["cells"]
     return {number: source_of(cell) for number, cell in enumerate(cells, 1) if is_run(cell)}
-
-
-def read_document(path: Path) -> Document:
-    """Read a notebook or a script in Python. Raises `Refused`."""
-    if path.suffix.lower() not in (".py", ".ipynb") or not path.is_file():
-        why = f"{path} is neither a notebook nor a Python script" if path.exists() else f"there is no file {path}"
-        raise Refused(why, rule="no-file", fix="name a .ipynb or .py file")
-    check_file(str(path), path.stat().st_size)
-    document = document_of(str(path), path.read_bytes())
-    if is_notebook(path.name):
-        notebook = json.loads(document.data.decode(document.encoding))
-        for number, cell in enumerate(notebook["cells"], 1):
-            if cell["cell_type"] not in ("code", "markdown", "raw"):
-                text = f"cell {number} of {path} has the unknown type {cell['cell_type']!r}"
-                raise Refused(text, rule="pull-file", fix="repair it, or save it again in Jupyter")
-        metadata = notebook.get("metadata")
-        for part, key in (("kernelspec", "language"), ("language_info", "name")):
-            named = metadata.get(part) if isinstance(metadata, dict) else None
-            language = str(named.get(key) or "python") if isinstance(named, dict) else "python"
-            if "python" not in language.lower():
-                raise Refused(f"{path} is a notebook in {language}", rule="language", fix="a study needs one in Python")
-    return document
 
 
 def cell_edits(steps: Sequence[Version], file: Path, plan: FilePlan | None = None) -> list[FileEdit]:

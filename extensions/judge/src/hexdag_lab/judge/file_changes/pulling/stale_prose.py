@@ -8,8 +8,7 @@ from pathlib import Path
 
 from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.base.wording import shortened
-
-from .notebook_json import cells_of
+from hexdag_lab.lab.pull.notebook_json import cells_of
 
 MAX_QUOTE_LENGTH = 90
 _CALLED_CLASS = re.compile(r"\b([A-Z][A-Za-z]+)\(")

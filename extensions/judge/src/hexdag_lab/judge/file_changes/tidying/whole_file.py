@@ -14,7 +14,7 @@ from hexdag_lab.core.dag.cells import is_notebook
 from hexdag_lab.core.dag.code.secrets import masked_code
 from hexdag_lab.core.dag.code.syntax import lines_of
 from hexdag_lab.core.studies.plan_parts import WholeFile
-from hexdag_lab.lab.pull.changed_cells import read_cells
+from hexdag_lab.judge.file_changes.pulling.changed_cells import read_cells
 from hexdag_lab.lab.pull.notebook_json import cells_of
 
 from .kinds import ALL_KINDS, mentions

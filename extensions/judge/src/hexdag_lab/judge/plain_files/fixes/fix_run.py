@@ -132,7 +132,7 @@ def _same_fix(state: RunState, code: FileCode, fixed: FileCode) -> Proposal | No
 
 def _warn_if_not_pulled(state: RunState, path: Path) -> None:
     """Warn if an approved fix is not in the file. The next was measured without it, and so takes its place."""
-    from hexdag_lab.lab.pull.pull import has_version  # libcst is slow to load
+    from hexdag_lab.judge.file_changes.pulling.pull import has_version  # libcst is slow to load
 
     last = state.proposals.get(state.versions[-1].proposal or "")
     if last is None or last.fix is None:

@@ -11,8 +11,8 @@ from hexdag_lab.core.dag.cells import is_notebook, statements_of
 from hexdag_lab.core.dag.code.syntax import first_line
 from hexdag_lab.core.dag.regions import RegionKey, region_name
 from hexdag_lab.core.studies.plan_parts import PromptText
-from hexdag_lab.core.studies.prompt_rules import copies_row
-from hexdag_lab.core.studies.prompt_search import find_prompt_texts
+from hexdag_lab.judge.file_changes.experiments.prompt_rules import copies_row
+from hexdag_lab.judge.file_changes.experiments.prompt_search import find_prompt_texts
 from hexdag_lab.judge.file_changes.history.settings import name_of, read_settings
 from hexdag_lab.judge.plain_files.source.cells import PlainFile
 from hexdag_lab.judge.plain_files.source.request import FileRequest

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
+from html import escape
+from itertools import accumulate
 from math import isfinite
 from typing import NamedTuple
 
-from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.safe_text import safe, safe_line
 from hexdag_lab.core.base.word_diff import LineSegment, excerpt, marked_lines
 from hexdag_lab.core.base.wording import counted
 from hexdag_lab.core.evidence.cost_text import cost_line, price_advice, spell_models
@@ -24,7 +26,7 @@ from hexdag_lab.core.evidence.finding import (
 )
 from hexdag_lab.core.evidence.row_changes import CostOfPass, RowChanges
 from hexdag_lab.core.evidence.row_text import MIN_TELLING_ROWS, prove_little, row_lines
-from hexdag_lab.core.machine.explain.markdown import as_text, changed_words, diff_fold, with_code
+from hexdag_lab.core.machine.explain.markdown import as_text, changed_words, fence_for, with_code
 from hexdag_lab.core.runs.metrics import better
 
 from .edit_text import EditText
@@ -390,3 +392,16 @@ def _spell_not_run(findings: Sequence[Finding], reason: str, reader: Reader) -> 
 
 def _count_findings(count: int) -> str:
     return "1 finding" if count == 1 else f"{count} findings"
+
+
+def diff_fold(heading: str, diff: Sequence[str], max_bytes: int) -> str:
+    """Return a diff behind a fold, as far as it fits. Its lines stay text."""
+    lines = list(map(safe, diff))
+    room = max_bytes - 2 * len(fence_for(lines))
+    sizes = accumulate(len(line.encode(errors="replace")) + 1 for line in lines)
+    shown = lines[: sum(size <= room for size in sizes)]
+    fence = fence_for(shown)
+    block = "\n".join([f"{fence}diff", *shown, fence])
+    if len(shown) < len(lines):
+        block += f"\n\nThe diff is too long to show whole: these are {len(shown):,} of its {len(lines):,} lines."
+    return f"<details><summary>{escape(safe_line(heading))}</summary>\n\n{block}\n\n</details>"

@@ -9,8 +9,8 @@ from pathlib import Path
 
 from hexdag_lab.core.dag.cells import CELLS
 from hexdag_lab.core.dag.regions import tidied_regions
+from hexdag_lab.judge.file_changes.pulling.changed_cells import read_cells
 from hexdag_lab.lab import Study
-from hexdag_lab.lab.pull.changed_cells import read_cells
 
 from .cells import PlainFile
 from .request import FileRequest

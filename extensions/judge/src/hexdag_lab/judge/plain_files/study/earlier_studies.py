@@ -17,13 +17,13 @@ from hexdag_lab.core.dag.regions import changed_regions, edited_regions, region_
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import ProposalState
 from hexdag_lab.core.runs.files import LabLocation
+from hexdag_lab.judge.file_changes.pulling.region_merge import carry_over
 from hexdag_lab.judge.plain_files.rows.units import names_metric
 from hexdag_lab.judge.plain_files.source.request import FileRequest
 from hexdag_lab.judge.plain_files.source.run_all import options_digest
 from hexdag_lab.lab import Lab, Study
 from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.lab.notebook.own_run import run_name
-from hexdag_lab.lab.pull.region_merge import carry_over
 from hexdag_lab.lab.run_index import RunRow
 from hexdag_lab.lab.source_check import (
     begins_with,

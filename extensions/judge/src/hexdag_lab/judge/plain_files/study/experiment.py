@@ -15,10 +15,10 @@ import pandas as pd
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.base.wording import listed
 from hexdag_lab.core.dag.code.slicing import read_by
-from hexdag_lab.core.dag.looks import FOLD_IS_HIDDEN, split_look
 from hexdag_lab.core.dag.regions import RegionKey
 from hexdag_lab.core.dag.tidying import Tidying
 from hexdag_lab.core.runs.early_stop import FirstFoldRule
+from hexdag_lab.judge.file_changes.experiments.looks import FOLD_IS_HIDDEN, split_look
 from hexdag_lab.judge.plain_files.probes.false_labels import other_level
 from hexdag_lab.judge.plain_files.probes.probed_change import agree
 from hexdag_lab.judge.plain_files.rows.labels import Array, length, take

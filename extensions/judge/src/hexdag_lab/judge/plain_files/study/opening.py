@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
+from itertools import pairwise
 from pathlib import Path
 
 from hexdag_lab.agents import name_of
 from hexdag_lab.core.base.errors import HexdagError, Refused, RunFailed
-from hexdag_lab.core.dag.cells import ANSWERS, CELLS
+from hexdag_lab.core.dag.cells import ANSWERS, CELLS, is_notebook
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.dag.code.syntax import lines_of
 from hexdag_lab.core.dag.options import exact
 from hexdag_lab.core.machine.studies.notes import latest_notes
 from hexdag_lab.core.studies.file_plan import FilePlan
@@ -20,7 +24,6 @@ from hexdag_lab.judge.plain_files.source.request import FileRequest
 from hexdag_lab.judge.plain_files.source.run_all import code_digest, options_digest
 from hexdag_lab.lab import Lab, Run, Study
 from hexdag_lab.lab.lab import connection_of
-from hexdag_lab.lab.source_check import gaps_between
 from hexdag_lab.lab.study.opening import agents_for, open_study
 from hexdag_lab.lab.study.terms import StudyRequest
 
@@ -116,3 +119,12 @@ def _with_request(prepared: PreparedFile, request: FileRequest, options: StudyOp
         Path(request.path), request.file.texts, prepared.files, is_limited=request.cells is not None
     )
     return replace(plan, request=keys, context=replace(plan.context, gaps=gaps, whole=whole))
+
+
+def gaps_between(file: str, texts: Mapping[int, str], cells: Mapping[int, str]) -> tuple[str, ...]:
+    """Return the code between each changeable cell and the next, without secrets. `texts` has all the file's code."""
+    pairs = pairwise(sorted(cells))
+    if is_notebook(file):
+        return tuple("\n".join(masked_code(texts[n]) for n in texts if above < n < below) for above, below in pairs)
+    lines = lines_of(masked_code(texts[1], keep_lines=True))
+    return tuple("".join(lines[above - 1 + len(lines_of(cells[above])) : below - 1]) for above, below in pairs)

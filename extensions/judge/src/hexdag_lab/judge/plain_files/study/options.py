@@ -10,11 +10,11 @@ from numbers import Real
 from hexdag_lab.agents import Agent, name_of
 from hexdag_lab.core.runs.sandbox import Sandbox
 from hexdag_lab.core.studies.file_plan import FilePlan
-from hexdag_lab.core.studies.terms import experiment_limit
+from hexdag_lab.core.studies.terms import NIGHT, experiment_limit
 from hexdag_lab.judge.built_in_agents.listing import built_in_agent, built_in_names, default_agents, prompt_agents
+from hexdag_lab.judge.file_changes.experiments.short_search import short_search_seconds
 from hexdag_lab.judge.plain_files.source.request import FileRequest
 from hexdag_lab.judge.plain_files.source.run_all import digest_of, options_digest
-from hexdag_lab.lab.study.short_search import NIGHT, short_search_seconds
 from hexdag_lab.lab.study.terms import check_limits
 
 DEFAULT_TIMEOUT = 600

@@ -14,14 +14,13 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.studies.evolve_studies import study_of
 from hexdag_lab.core.runs.change_summary import ChangeSummary, FeatureChange, ModelChange
 from hexdag_lab.core.runs.experiment import BASELINE, ExperimentRecord, RebuiltStep
+from hexdag_lab.judge.built_in_agents.kept_step import KeptStep
+from hexdag_lab.judge.built_in_agents.listing import BUILT_IN_AGENTS
+from hexdag_lab.judge.file_changes.experiments.cell_changes import cell_change
+from hexdag_lab.judge.file_changes.pulling.region_merge import carry_over
 from hexdag_lab.lab.connection.connection import Connection
-from hexdag_lab.lab.pull.region_merge import carry_over
-
-from .cell_changes import cell_change
-from .experiment import Experiment
-from .step_writer import KeptStep, write_again
-
-DEPENDS = "leave out what depends on it too, or keep it"
+from hexdag_lab.lab.study.experiment import Experiment
+from hexdag_lab.lab.study.study import DEPENDS
 
 
 class SmallerChange(NamedTuple):
@@ -51,13 +50,13 @@ def rebuild(connection: Connection, state: RunState, proposed: str, gone: Sequen
             if not summary.features:
                 continue
             reason = f"Add {listed([feature.name for feature in summary.features])}"
-            new = write_again(_kept_step(connection, state, record, summary), regions)
+            new = _write_again(_kept_step(connection, state, record, summary), regions)
         elif record.id in touched:
             continue
         if new is None and summary == record.summary:
             new = _merge_edits(state, record, regions)
         if new is None and isinstance(summary, ModelChange):  # a step that is gone may have wrapped the model's line
-            new = write_again(_kept_step(connection, state, record, summary), regions)
+            new = _write_again(_kept_step(connection, state, record, summary), regions)
         if new is None:
             text = f"{reason or record.id!r} depends on {listed([repr(part.title) for part in gone])}"
             raise Refused(text, rule="parts", fix=DEPENDS)
@@ -104,3 +103,11 @@ def _kept_step(connection: Connection, state: RunState, record: ExperimentRecord
     search = None if look is None else Experiment(connection, state.run, look.id)
     user_code, before, after = (_regions(state, id_) for id_ in (BASELINE, record.parent, record.id))
     return KeptStep(summary, study.terms.plan, user_code, before, after, search)
+
+
+def _write_again(step: KeptStep, regions: RegionTexts) -> RegionTexts | None:
+    """Return `regions` with the change of a step, from the first built-in agent that can write it; else None."""
+    for kind in BUILT_IN_AGENTS:
+        if (written := kind().write_again(step, regions)) is not None:
+            return written
+    return None

@@ -10,7 +10,7 @@ from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.base.wording import listed
 from hexdag_lab.core.evidence.finding import Finding, Option, remark
 from hexdag_lab.core.studies.file_plan import FilePlan
-from hexdag_lab.lab.study.built_in import BuiltInExperiments
+from hexdag_lab.judge.built_in_agents.base import BuiltInExperiments
 
 from .options import StudyOptions
 

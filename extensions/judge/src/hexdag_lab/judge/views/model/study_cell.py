@@ -13,12 +13,12 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.studies.requests import proposals_of
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.core.studies.file_plan import FilePlan
+from hexdag_lab.judge.file_changes.pulling.pull import has_version
+from hexdag_lab.judge.file_changes.pulling.region_merge import with_user_edits
+from hexdag_lab.judge.file_changes.pulling.stale_prose import stale_prose
 from hexdag_lab.judge.plain_files.cell_search import Search
 from hexdag_lab.judge.views.model.without_gain import without_gain
 from hexdag_lab.lab import Study
-from hexdag_lab.lab.pull.pull import has_version
-from hexdag_lab.lab.pull.region_merge import with_user_edits
-from hexdag_lab.lab.pull.stale_prose import stale_prose
 from hexdag_lab.views.model.evidence import findings_data, metric_name
 from hexdag_lab.views.model.study_data import CellEdit, CellFixData, ChangeData, PlanData, StudyCellData
 

@@ -6,18 +6,14 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from hexdag_lab.core.evidence.figures import HoldoutVerdict
-from hexdag_lab.core.evidence.keep_rule import (
-    LEVEL_ON_FOLDS,
-    LEVEL_WITHOUT_FOLDS,
-    KeepReason,
-    confidence_of_total,
-    reason_to_keep_or_not,
-)
+from hexdag_lab.core.evidence.keep_rule import KeepReason
 from hexdag_lab.core.evidence.verdict_rule import CONFIDENCE, FIRST_USES, MeasuredChange, confidence_for, rule_on
 from hexdag_lab.core.runs.metrics import Direction
 from hexdag_lab.scores.comparison import Values
 from hexdag_lab.scores.paired import PairedMeasure, measure_pair
 from hexdag_lab.scores.score import OrderedScore
+
+from .keeping import LEVEL_ON_FOLDS, LEVEL_WITHOUT_FOLDS, confidence_of_total, reason_to_keep_or_not
 
 
 class PairedScores(NamedTuple):

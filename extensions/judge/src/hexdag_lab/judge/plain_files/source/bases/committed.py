@@ -23,7 +23,7 @@ from hexdag_lab.judge.file_changes.history.settings import (
     name_of,
     path_of,
 )
-from hexdag_lab.lab.pull.changed_cells import cells_that_run
+from hexdag_lab.judge.file_changes.pulling.changed_cells import cells_that_run
 from hexdag_lab.lab.pull.documents import Document, document_of
 
 from .base_code import BaseCode

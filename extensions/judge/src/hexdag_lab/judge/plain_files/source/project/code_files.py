@@ -14,7 +14,7 @@ from pathlib import Path
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.dag.code.syntax import Function, written_defaults
 from hexdag_lab.judge.built_in_agents.tuner.reading import called_name, literal, statements_in
-from hexdag_lab.lab.pull.changed_cells import read_cells
+from hexdag_lab.judge.file_changes.pulling.changed_cells import read_cells
 
 MAX_FOLDERS = 2000
 MAX_FILES = 1000

@@ -13,7 +13,7 @@ from pathlib import Path, PurePath
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.dag.code.syntax import string_of
 from hexdag_lab.judge.built_in_agents.tuner.reading import called_name
-from hexdag_lab.lab.pull.changed_cells import read_cells
+from hexdag_lab.judge.file_changes.pulling.changed_cells import read_cells
 
 from .code_files import CodeFile, texts_behind
 
