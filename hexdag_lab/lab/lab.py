@@ -107,7 +107,6 @@ if TYPE_CHECKING:
 
 DEFAULT_STORE = "sqlite:///.hexdag/lab.db"
 
-T = TypeVar("T")
 AgentT = TypeVar("AgentT", bound=Agent)
 PoolLike: TypeAlias = "Literal['dask', 'inline'] | str | Client | Pool"
 Schedule = Literal["ready", "waves"]

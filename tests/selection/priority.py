@@ -12,7 +12,7 @@ from tests.selection.changes import Change, changes_since
 from tests.selection.imports import find_importers
 
 GROUPS = (
-    "changed tests, and the programs that come first",
+    "changed tests and pages",
     "tests of changed code",
     "tests of what imports changed code",
     "tests of moved or reworded files",

@@ -203,9 +203,14 @@ def _approval_notices(state: RunState, now: float, since: float) -> Iterator[Not
 
 
 def _approval_notice(state: RunState, proposal: Proposal, person: str) -> Notice:
-    id_ = f"{proposal.id}/{person}/{APPROVALS}"
     tools = listed([change.tool for change in proposal.approval_changes], most=MOST_NAMES)
     verb = "has changed" if proposal.state is ProposalState.APPLIED else "would change"
+    summary = f"{proposal.id} by {proposal.proposer} {verb} which calls of {tools} need your vote"
+    return _warning(state, proposal, person, APPROVALS, summary, " ".join(_approval_lines(proposal)))
+
+
+def _warning(state: RunState, proposal: Proposal, person: str, kind: str, summary: str, reason: str) -> Notice:
+    id_ = f"{proposal.id}/{person}/{kind}"
     body = {
         "schema": 1,
         "id": id_,
@@ -213,10 +218,10 @@ def _approval_notice(state: RunState, proposal: Proposal, person: str) -> Notice
         "person": person,
         "run": state.run,
         "proposal": proposal.id,
-        "kind": APPROVALS,
-        "summary": f"{proposal.id} by {proposal.proposer} {verb} which calls of {tools} need your vote",
+        "kind": kind,
+        "summary": summary,
         "by": proposal.proposer,
-        "reason": " ".join(_approval_lines(proposal)),
+        "reason": reason,
     }
     return Notice(id_, body)
 
@@ -228,21 +233,9 @@ def _approval_lines(proposal: Proposal) -> list[str]:
 def _lost_say_notices(state: RunState, since: float) -> Iterator[Notice]:
     for replaced in takewhile(lambda replaced: replaced.at >= since, reversed(state.earlier_rules)):
         proposal = state.proposals[replaced.proposal]
+        summary = f"{proposal.id} by {proposal.proposer} has changed the rules, and you have lost a say"
         for person in replaced.lost_say:
-            id_ = f"{proposal.id}/{person}/{RULES}"
-            body = {
-                "schema": 1,
-                "id": id_,
-                "type": NoticeKind.WARNING.value,
-                "person": person,
-                "run": state.run,
-                "proposal": proposal.id,
-                "kind": RULES,
-                "summary": f"{proposal.id} by {proposal.proposer} has changed the rules, and you have lost a say",
-                "by": proposal.proposer,
-                "reason": _rules_headline(state, proposal),
-            }
-            yield Notice(id_, body)
+            yield _warning(state, proposal, person, RULES, summary, _rules_headline(state, proposal))
 
 
 def _rules_headline(state: RunState, proposal: Proposal) -> str:

@@ -161,7 +161,6 @@ class CallScope(StepTracker):
         if place is not None and outer is not None and outer.place is not None and outer.place.stage:
             place = replace(place, stage=outer.place.stage, lease=outer.place.lease)
         super().__init__(place, outer, is_action=is_action)
-        self.has_called_model = False
         self.attempt, self.item, self.item_id, self.failures = attempt, item, item_id, failures
         self.has_priced_calls = False
         self.sub_agents: sub_agents.SubAgents | None = None  # until a model asks for a tool
@@ -200,7 +199,6 @@ class CallScope(StepTracker):
         return handle
 
     def announce(self, handle: AttemptCallHandle) -> None:
-        self.has_called_model = True
         self.attempt.put(handle)
 
     def begin_retrieval(self, request: ModelRequest) -> RetrievalHandle | None:
