@@ -30,14 +30,6 @@ _ABOUT_FIELD = re.compile(r"unsupported|not supported|unrecognized|unknown|not p
 _OTHER_NAME = {"max_tokens": "max_completion_tokens", "max_completion_tokens": "max_tokens"}
 
 
-def writes_text(address: str) -> bool:
-    """Return whether an address takes a question."""
-    api_format = format_of(urlsplit(address).path)
-    if api_format is None or api_format.provider == "aws.bedrock":  # its requests are usually signed
-        return False
-    return api_format.operation != "embeddings" and not address.endswith("/compact")
-
-
 def has_renamed_limit(url: str) -> bool:
     """Whether a server is known to take "max_completion_tokens". Others may ignore it, and write without a limit."""
     return (urlsplit(url).hostname or "").endswith((".openai.com", ".azure.com"))

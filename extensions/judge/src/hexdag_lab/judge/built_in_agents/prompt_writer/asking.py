@@ -21,9 +21,10 @@ from hexdag_lab.core.machine.studies.money import share_of_search
 from hexdag_lab.core.runs.model_calls import FREE, CallIntent, ModelRoute
 from hexdag_lab.lab.study.study import Study
 from hexdag_lab.model_calls.broker.server import WITHHELD_KEY
+from hexdag_lab.model_calls.formats import format_of
 from hexdag_lab.model_calls.formats.format import TokenUsage
 from hexdag_lab.model_calls.prices import price_of
-from hexdag_lab.model_calls.question import ANSWER_LIMITS, ANTHROPIC_VERSION, writes_text
+from hexdag_lab.model_calls.question import ANSWER_LIMITS, ANTHROPIC_VERSION
 from hexdag_lab.model_calls.receipts import digest_at, is_key_of
 from hexdag_lab.model_calls.request import is_stand_in
 
@@ -127,3 +128,11 @@ def _harmless_words(study: Study) -> Iterator[str]:
     for reference in {spec.blob for spec in specs if spec.blob}:
         words = set(re.findall(rb"[\w.-]+", study.shipping.code(reference)))
         yield from filter(is_stand_in, map(bytes.decode, words))
+
+
+def writes_text(address: str) -> bool:
+    """Return whether an address takes a question."""
+    api_format = format_of(urlsplit(address).path)
+    if api_format is None or api_format.provider == "aws.bedrock":  # its requests are usually signed
+        return False
+    return api_format.operation != "embeddings" and not address.endswith("/compact")
