@@ -1317,7 +1317,12 @@ class Run:
         return self.proposed(by, change, masked_words(text), in_reply_to=in_reply_to)
 
     def remove_notes(
-        self, node: NodeRef, *, text: str | None = None, by: Agent | str | None = None
+        self,
+        node: NodeRef,
+        *,
+        text: str | None = None,
+        by: Agent | str | None = None,
+        in_reply_to: proposal_api.ProposalHandle | str = "",
     ) -> proposal_api.ProposalHandle:
         """Propose to remove a node's notes. If it has read one, it runs again, and the nodes below follow.
 
@@ -1327,13 +1332,15 @@ class Run:
             node: The node's name or function.
             text: Removes only the note with this text.
             by: A person. Defaults to the lab's owner.
+            in_reply_to: An earlier proposal of the same proposer that this one replaces.
 
         Raises:
             NotAllowed: If `by` is not a person.
             Refused: If the node has no such note.
         """
         queue_refusals.refuse_in_queue(self.state, "remove_notes")
-        return self.proposed(by, note_api.without_notes(self.state, self._known(node), text), "")
+        change = note_api.without_notes(self.state, self._known(node), text)
+        return self.proposed(by, change, "", in_reply_to=in_reply_to)
 
     def tell(
         self, agent: Agent | str, text: str, *, by: Agent | str | None = None, via: str = "notebook"

@@ -25,6 +25,7 @@ from tornado.web import Application, RequestHandler
 
 import hexdag_lab as hx
 from hexdag_lab.lab.agents.invitation import invited
+from hexdag_lab.lab.lab import connection_of
 from tests import servers
 from tests.cli.process_list import command_lines
 from tests.runtime.kit import until
@@ -252,7 +253,7 @@ def test_an_agent_of_the_chat_is_invited_by_the_owner_who_has_seen_what_that_cha
 
     with leads(tmp_path) as lab:
         asyncio.run(scenario(live_labs()[0]))
-        assert "claude" in invited(lab)
+        assert "claude" in invited(connection_of(lab))
 
 
 def test_an_invitation_that_hangs_is_ended_and_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -294,7 +295,7 @@ def test_the_password_of_a_store_reaches_neither_the_browser_nor_a_command_line(
     try:
         with hx.Lab(pool="inline", store=server.url.replace("://", "://:S3cretPw@"), owner="dana") as lab:
             assert "S3cretPw" not in through(work)
-            assert "claude" in invited(lab)
+            assert "claude" in invited(connection_of(lab))
     finally:
         server.kill()
 

@@ -157,6 +157,7 @@ def test_completion_hides_what_a_queue_always_refuses(lab, book):
         "try_out": lambda: desk.try_out(solve),
         "compare": lambda: desk.compare(1, 1),
         "steer": lambda: desk.steer("solve", "Be brief"),
+        "remove_notes": lambda: desk.remove_notes("solve"),
     }
     run = lab.start(hx.Dag.of(hx.NodeSpec("one", lambda: 1)))
     assert {name for name in set(dir(run)) - set(dir(desk)) if not name.startswith("_")} == set(calls)

@@ -127,7 +127,7 @@ def test_by_default_it_proposes_within_its_limits_and_does_not_vote(tmp_path):
     with opened(tmp_path) as lab:
         lab.invite("claude", None, caps=hx.Caps(cost=3))
         run = failed(lab)
-        claude = Toolbox(lab, "claude", Guest.of(lab, "claude"))
+        claude = Toolbox(lab, "claude", Guest.of(connection_of(lab), "claude"))
         assert claude.retry("once more")["accepted"]
         assert "claude may start work for 3, and with this it would be 4" in str(
             claude.propose_code("fit", "def fit(load): return 1", "no zero")

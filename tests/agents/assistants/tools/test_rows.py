@@ -16,6 +16,7 @@ from hexdag_lab import mcp
 from hexdag_lab.agents.assistants.tools.node_text import NodePart
 from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
 from hexdag_lab.lab.agents.invitation import Guest
+from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.runtime.publish.run_view import RunView
 from hexdag_lab.serialization.preview import Preview
 from tests.runtime.kit import until
@@ -195,7 +196,7 @@ def test_a_new_invitation_without_rows_counts_while_the_assistant_works(tmp_path
     with hx.Lab(pool="inline", store=f"sqlite:///{tmp_path}/lab.db") as lab:
         lab.invite("claude", None, rows=True)
         started(lab, hx.NodeSpec("data", held, params={"container": "records"}))
-        tools = Toolbox(lab, "claude", Guest.of(lab, "claude"), rows=True)
+        tools = Toolbox(lab, "claude", Guest.of(connection_of(lab), "claude"), rows=True)
         assert NAME in tools.node("data")["text"]
         lab.invite("claude", None)
         assert NAME not in tools.node("data")["text"]
