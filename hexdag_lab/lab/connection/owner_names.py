@@ -107,7 +107,13 @@ def _offered(namespaces: Namespaces) -> Iterator[ModuleNames]:
     """Yield the names that proposed code can use, for each module and for the user's modules that it imports."""
     todo = list(namespaces.items())
     for module, names in todo:  # grows during the loop
-        offered = dict(islice((pair for pair in list(names.items()) if _is_offered(*pair)), MOST_NAMES))
+        # A long session has mostly IPython's copies of cells, such as _i1, and the nodes of questions.
+        candidates = [
+            (name, value)
+            for name, value in list(names.items())
+            if not (name.startswith("_i") if type(value) is str else isinstance(value, _NODES))
+        ]
+        offered = dict(islice((pair for pair in candidates if _is_offered(*pair)), MOST_NAMES))
         yield module, offered
         for value in offered.values():
             name = module_of(value) if isinstance(value, ModuleType | type) or inspect.isfunction(value) else ""
@@ -136,9 +142,7 @@ def _is_same(old: list[tuple[str, object]], new: list[tuple[str, object]]) -> bo
 
 def _is_offered(name: str, value: object) -> bool:
     is_public = name[0] != "_" or name.isupper()  # IPython keeps inputs and outputs as _i1 and _1
-    if type(value) is str and not is_public:  # that is most values
-        return False
-    if isinstance(value, _NODES) or name.startswith("__") or name in _OF_THE_SHELL:
+    if name.startswith("__") or name in _OF_THE_SHELL:
         return False
     return _is_code(value) or (is_public and _is_constant(name, value))
 

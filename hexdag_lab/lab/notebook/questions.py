@@ -115,6 +115,7 @@ class Questions:
 
     Attributes:
         running: The id of the cell that runs now; None if the front end sends no ids.
+        marks: How often it has marked outdated variables, so that screens need not look after every cell.
     """
 
     def __init__(self, shell: InteractiveShell) -> None:
@@ -123,6 +124,7 @@ class Questions:
         self._renewed: set[str] = set()  # by the running cell
         self._variables = TakenVariables(shell)
         self.running: str | None = None
+        self.marks = 0
 
     def cell_begins(self, cell_id: str | None, deleted: Iterable[str]) -> None:
         self.running = cell_id
@@ -140,7 +142,10 @@ class Questions:
     def _mark_outdated_variables(self, questions: Iterable[AskedQuestion]) -> None:
         for question in questions:
             values = {variable: question._inputs[key] for variable, key in own_inputs(question.spec).items()}
-            question._outdated_variables = self._variables.outdated(values)
+            outdated = self._variables.outdated(values)
+            if outdated != question._outdated_variables:
+                question._outdated_variables = outdated
+                self.marks += 1
 
     def _forget(self, cell: str) -> None:
         self._asked = {name: pair for name, pair in self._asked.items() if pair[1] != cell or name in self._renewed}

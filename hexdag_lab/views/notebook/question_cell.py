@@ -22,7 +22,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.run import SETTLED
 from hexdag_lab.lab import Run, waiting
 from hexdag_lab.lab.kernel import current_shell, in_kernel
-from hexdag_lab.lab.notebook.questions import outdated_variables
+from hexdag_lab.lab.notebook.questions import outdated_variables, questions_in
 from hexdag_lab.lab.run import file_comparer, reopener
 from hexdag_lab.runtime.publish.run_view import RunView
 from hexdag_lab.views.model.changed_findings import changed_findings
@@ -179,6 +179,8 @@ class _Follower:
         self._cells: dict[str, _QuestionCell] = {}  # by the id of the notebook's cell
         self._maybe_lost: set[_QuestionCell] = set()
         self._view: RunView | None = None  # at the last update
+        self._questions = questions_in(shell)
+        self._marks = 0  # of the questions, at the last update
         self._lock = threading.Lock()
         self._updates = Updates(lambda _: None, lambda _: self._update())
         self._updates.do(partial(self._updates.follow, self._feed, file_comparer(run)))
@@ -198,14 +200,15 @@ class _Follower:
         self._updates.stop()
         self._events.unregister("post_run_cell", self._after_cell)
 
-    def _update(self, *, compares_variables: bool = False) -> None:
+    def _update(self) -> None:
         with self._lock, suppress(HexdagError):  # the lab is closed, or the run deleted
             view = self._reopen().view
             changed = None if self._view is None else changed_findings(self._view, view)
+            earlier_marks, self._marks = self._marks, self._questions.marks
             for cell in self._cells.values():
                 # Most cells of a notebook are at rest while one question is worked on.
                 is_due = changed is None or cell.name in changed or not cell.is_at_rest
-                is_due = is_due or (compares_variables and cell.misses_changed_variable())
+                is_due = is_due or (self._marks != earlier_marks and cell.misses_changed_variable())
                 if is_due and cell.update(view):
                     self._maybe_lost.add(cell)
             self._view = view
@@ -213,11 +216,11 @@ class _Follower:
     def _after_cell(self, _: object) -> None:
         """Send the latest pictures from within a cell, because nbclient drops what arrives between two."""
         if not self._is_headless:
-            if any(cell.misses_changed_variable() for cell in self._cells.values()):
-                self._updates.do(partial(self._update, compares_variables=True))
+            if self._marks != self._questions.marks:
+                self._updates.do(self._update)
             return
         waiting.await_previews(self._feed)
-        self._update(compares_variables=True)
+        self._update()
         with self._lock:
             while self._maybe_lost:
                 self._maybe_lost.pop().send_picture()
