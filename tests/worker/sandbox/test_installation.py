@@ -13,7 +13,7 @@ from tests.agents.llm.computing.kit import COMPUTES
 from tests.agents.llm.computing.sandbox_kit import scratch_of
 
 PRIVATE = [
-    "share/jupyter/kernels/work/kernel.json",
+    "share/jupyter/kernels/shop/kernel.json",
     "share/jupyter/runtime/jpserver-1.json",
     "bin/activate",
     "bin/activate.fish",
