@@ -6,12 +6,11 @@ The merge takes such a default for a setting, and the function for the run's, as
 from __future__ import annotations
 
 import ast
-from copy import deepcopy
 
 from hexdag_lab.core.dag.code.secrets import masked_code
 from hexdag_lab.core.dag.code.source.defaults import defaults_of, is_literal, literal_defaults
 from hexdag_lab.core.dag.code.source.pieces import identity_of, not_for_defaults, overridden, value_identity
-from hexdag_lab.core.dag.code.syntax import Function, parsed
+from hexdag_lab.core.dag.code.syntax import Function, copy_tree, parsed
 
 from .history import NodeHistory, Setting, SettingValue, expression_value
 from .settings import NodeSettings, can_remove, settings_of
@@ -106,7 +105,7 @@ def untuned(history: NodeHistory, sites: NodeSites) -> set[bytes]:
         return set()
     identities = set()
     for text in {function.text for function in history.functions()}:
-        function, before = deepcopy(sites.all(history.name)[-1].functions[-1].node), defaults_of(text)
+        function, before = copy_tree(sites.all(history.name)[-1].functions[-1].node), defaults_of(text)
         assert isinstance(function, Function)
         defaults = literal_defaults(function)
         restored = {defaults[key.name]: before[key.name] for key in tuned if key.name in before}

@@ -1,10 +1,12 @@
 """The names, scopes and attribute chains of a text."""
 
 import ast
+import threading
 
 import pytest
 
 from hexdag_lab.core.dag.code import syntax
+from hexdag_lab.core.dag.code.syntax import copy_tree
 
 
 @pytest.mark.parametrize(
@@ -67,3 +69,13 @@ def test_layout_comments_and_docstrings_are_no_part_of_a_tree():
 
     assert tree("def f(a):\n    'Doc.'\n    return (a+1)  # more") == tree("def f(a): return a + 1")
     assert tree("def f(a): return a + 1") != tree("def f(a): return a + 1.0")
+
+
+def test_a_copy_of_a_tree_leaves_out_what_a_traceback_has_hung_on_its_shared_nodes(monkeypatch):
+    tree = ast.parse("total + 1", mode="eval")
+    monkeypatch.setattr(tree.body.left.ctx, "parent", threading.Lock(), raising=False)  # it cannot be copied
+
+    copy = copy_tree(tree)
+    copy.body.left.id = "count"
+
+    assert (ast.unparse(tree), ast.unparse(copy)) == ("total + 1", "count + 1")

@@ -12,15 +12,17 @@ import symtable
 import warnings
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from copy import deepcopy
 from functools import lru_cache
 from itertools import groupby
 from types import CodeType
-from typing import Any, NamedTuple, cast
+from typing import Any, NamedTuple, TypeVar, cast
 
 from hexdag_lab.core.base.canon import canonical
 
 ImportStatement = ast.Import | ast.ImportFrom
 Function = ast.FunctionDef | ast.AsyncFunctionDef
+_Tree = TypeVar("_Tree", bound=ast.AST)
 _LINE = re.compile(r"[^\r\n]*(?:\r\n?|\n)|[^\r\n]+")
 QUERIED = re.compile(r"(?<![\w.])@([^\W\d]\w*)")  #: a variable in a query of pandas
 _PREDEFINED = frozenset({*vars(builtins), "__builtins__", "__annotations__", "__class__", "display"}) - {"_"}
@@ -426,3 +428,11 @@ def _f_string_parts(values: list[ast.expr]) -> list[ast.expr]:
         elif text := "".join(str(constant.value) for constant in cast("Iterable[ast.Constant]", run)):
             parts.append(ast.Constant(text))
     return parts
+
+
+def copy_tree(tree: _Tree) -> _Tree:
+    """Return a deep copy of a syntax tree, which shares its operators and contexts, as all parsed trees do.
+
+    IPython's tracebacks give those a `parent`, through which `deepcopy` alone would copy whole other modules."""
+    shared_kinds = ast.expr_context | ast.operator | ast.boolop | ast.unaryop | ast.cmpop
+    return deepcopy(tree, {id(node): node for node in ast.walk(tree) if isinstance(node, shared_kinds)})

@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 from hexdag_lab.core.dag.cells import Place
 from hexdag_lab.core.dag.code.slicing import changed_by
-from hexdag_lab.core.dag.code.syntax import Function
+from hexdag_lab.core.dag.code.syntax import Function, copy_tree
 from hexdag_lab.model_calls.formats import format_of
 
 from .calls import RecordedCall
@@ -181,11 +181,11 @@ def _text_of(statement: CodeStatement, node: ast.AST, asking: Collection[CodePos
                 return ast.Constant(...)
             return self.generic_visit(call)
 
-    return ast.dump(Holes().visit(copy.deepcopy(node)))
+    return ast.dump(Holes().visit(copy_tree(node)))
 
 
 def _without_wording(statement: CodeStatement, calls: list[RecordedCall]) -> str:
-    head = copy.deepcopy(_head(statement.node))
+    head = copy_tree(_head(statement.node))
     for node in ast.walk(head):
         if isinstance(node, ast.Constant) and isinstance(text := node.value, str):
             # A single word may be a label or a key, which the prompt happens to have too.

@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import ast
-import copy
 import re
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple, TypeVar
 
-from hexdag_lab.core.dag.code.syntax import Function
+from hexdag_lab.core.dag.code.syntax import Function, copy_tree
 from hexdag_lab.judge.file_changes.history.own_calls import ENTRY_POINTS
 from hexdag_lab.judge.plain_files.running.tracing.hooks import RawSite
 from hexdag_lab.judge.plain_files.running.tracing.instrument import site_text
@@ -105,7 +104,7 @@ class _Rewriter(ast.NodeTransformer):
     def __init__(self, code: CodeSites, file: str, tree: ast.AST) -> None:
         self._code = code
         self._file = file
-        self._tree = copy.deepcopy(tree)
+        self._tree = copy_tree(tree)
         self._originals = dict(zip(ast.walk(self._tree), ast.walk(tree), strict=True))
         self._statement: CodeStatement | None = None
         self._roles: dict[ast.AST, dict[str, Any]] = {}

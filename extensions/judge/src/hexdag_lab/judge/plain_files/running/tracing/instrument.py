@@ -9,7 +9,7 @@ from functools import lru_cache
 from typing import Any, TypeVar
 
 from hexdag_lab.core.dag.code.slicing import bound_by, changed_by
-from hexdag_lab.core.dag.code.syntax import attribute_chain
+from hexdag_lab.core.dag.code.syntax import attribute_chain, copy_tree
 from hexdag_lab.judge.plain_files.rows.units import is_half
 from hexdag_lab.judge.plain_files.source.cells import CellStatement
 
@@ -42,7 +42,7 @@ _DIVISIONS = {ast.Div: "truediv", ast.FloorDiv: "floordiv"}
 @lru_cache(MAX_CACHED_STATEMENTS)  # each fold runs the same ones
 def instrument_statement(statement: CellStatement, *, traces_assignments: bool = False) -> CellStatement:
     """Return a statement that calls the hooks."""
-    node = instrument(copy.deepcopy(statement.node), statement.filename, traces_assignments=traces_assignments)
+    node = instrument(copy_tree(statement.node), statement.filename, traces_assignments=traces_assignments)
     return statement._replace(node=node)
 
 
