@@ -128,7 +128,7 @@ REFUSED = [
     (column([0, 0, 1], "int64[pyarrow]"), "the column 'x' has the dtype int64[pyarrow]"),
     (column(DAYS.tz_convert("dateutil/Europe/Berlin")), "the time zone of the column 'x' is a dateutil"),
     (pd.date_range("2026", periods=2, freq=pd.offsets.CDay(holidays=["2026-01-02"])), "it has the frequency"),
-    (pl.DataFrame({"x": [object()]}, {"x": pl.Object}), "the column 'x' has the dtype Object"),
+    (pl.DataFrame({"x": [object()]}, {"x": pl.Object}), "the column 'x' holds objects of the class object"),
     (sparse.lil_array((1, 1)), "it is a scipy.sparse"),
     (cycle(), "it contains itself"),
     (pd.RangeIndex(10**12), "it has ranges or empty axes with 1,000,000,000,000 items"),
