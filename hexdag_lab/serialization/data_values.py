@@ -13,7 +13,7 @@ from datetime import date, time, timedelta
 from functools import lru_cache
 from itertools import chain
 from numbers import Number
-from pathlib import PurePath
+from pathlib import Path, PurePath
 from typing import Any, NamedTuple
 from uuid import UUID
 
@@ -21,10 +21,11 @@ from hexdag_lab.core.base.data_secrets import is_password_name, is_secret_column
 from hexdag_lab.core.base.secrets import masked_text, may_have_secret, snake_case
 from hexdag_lab.support.environment_secrets import environment_secrets
 
+from .data_sources import DataSource, Source
 from .preview_tables import TABLES, cell_of
 
 _BUILT_IN = frozenset({str, int, float, bool, bytes, type(None)})
-_SCALARS = (str, bytes, Number, date, time, timedelta, PurePath, UUID, range)
+_SCALARS = (str, bytes, Number, date, time, timedelta, PurePath, UUID, range, DataSource)
 CHUNK = 10_000  #: cells that are searched at once
 MAX_FIELDS = 500  #: of a Series that may be one row
 MIN_PIN = 1000  #: a smaller number under a name such as `wrong_passwords` is a count
@@ -56,6 +57,11 @@ def leaves_of(value: Any) -> list[Any]:
             parts = [*item, *item.values()] if isinstance(item, dict) else item
             todo += [part for part in parts if type(part) not in _BUILT_IN]
     return [leaf for leaf in leaves if type(leaf) not in _BUILT_IN]
+
+
+def sources_in(value: Any) -> list[Source]:
+    """Return the paths and databases in a value, also inside its lists and dicts."""
+    return [leaf for leaf in reversed(leaves_of(value)) if isinstance(leaf, Path | DataSource)]
 
 
 def strangers_in(leaves: Iterable[Any]) -> list[str]:

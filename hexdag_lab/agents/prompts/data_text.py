@@ -10,6 +10,8 @@ from collections.abc import Iterator, Mapping
 from itertools import islice
 from typing import Any
 
+from hexdag_lab.core.base.field_types import encodable
+from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.secrets import masked_text
 from hexdag_lab.core.base.wording import counted, shortened
 from hexdag_lab.serialization.data_values import columns_of, is_table, leaves_of, strangers_in
@@ -20,7 +22,8 @@ from .table_summaries import MAX_CELL, Table, array_summary, as_csv, column_line
 
 MAX_TEXT = 6000  #: characters of one value, or of what a try has printed
 MAX_DESCRIPTION = 12_000  #: characters about one input
-MAX_SHORT = 400  #: characters of a text among the inputs
+MAX_WHOLE = 4000  #: characters of an input that is a text, such as a page of definitions
+MAX_SHORT = 400  #: characters of a longer one, and of a text inside an input
 MAX_COLUMNS = 60  #: of a table that are described, or shown
 MAX_NAMES = 2000  #: characters of the names of its other columns
 MAX_DEPTH = 4  #: levels of lists and dicts
@@ -33,10 +36,16 @@ _CONTAINERS = (dict, list, tuple, set, frozenset)
 _Container = dict[Any, Any] | list[Any] | tuple[Any, ...] | set[Any] | frozenset[Any]
 
 
-def describe_inputs(values: Mapping[str, Any]) -> str:
-    """Describe each input: for a table, its columns, types, gaps, ranges, frequent values and three rows."""
-    descriptions = (cut(_description(value, 0), MAX_DESCRIPTION) for value in values.values())
-    return "\n".join(f"{name}: {masked_text(text)}" for name, text in zip(values, descriptions, strict=True))
+def describe_inputs(values: Mapping[str, Any], sources: Mapping[str, str] = FrozenDict()) -> str:
+    """Describe each input: for a table, its columns, types, gaps, ranges, frequent values and three rows.
+
+    `sources` describes the files and databases of those inputs that open any."""
+    parts = []
+    for name, value in values.items():
+        parts.append(f"{name}: {masked_text(cut(_description(value, 0), MAX_DESCRIPTION))}")
+        if name in sources:
+            parts.append(masked_text(sources[name]))
+    return "\n".join(parts)
 
 
 def value_text(value: Any) -> str:
@@ -84,6 +93,8 @@ def _description(value: Any, depth: int) -> str:
         return _collection_description(value, depth)
     if (picture := ShownPicture.of(value)) is not None:
         return f"{kind} [picture {picture.id}]"
+    if isinstance(value, str) and not depth and len(value) <= MAX_WHOLE and len(repr(value)) > MAX_SHORT:
+        return f"{kind} of length {len(value):,}:\n{encodable(value)}"
     if isinstance(value, str | bytes) and len(value) > MAX_SHORT:
         return f"{kind} of length {len(value):,}, cut after {value[:MAX_SHORT]!r}"
     if value is not None and strangers_in([value]):

@@ -48,6 +48,14 @@ def decode_text(data: bytes, encoding: str | None = None, *, fix: str = "save th
     return text.lstrip(_MARK)
 
 
+def lenient_text(data: bytes) -> str:
+    """Return the text of bytes that are only looked at. What is neither UTF-8 nor UTF-16 becomes U+FFFD."""
+    import webencodings
+
+    text: str = webencodings.decode(data, "utf-8")[0]
+    return text
+
+
 def composed(name: str) -> str:
     """A name in Unicode form NFC. File names on macOS have é as two characters, e and an accent."""
     return name if name.isascii() else normalize("NFC", name)

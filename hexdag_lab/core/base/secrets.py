@@ -223,6 +223,15 @@ def masked_settings(text: str) -> str:
     return masked_text(_SETTING.sub(_mask_named, text))
 
 
+def has_secret_setting(text: str, is_secret: IsSecret) -> bool:
+    """Return whether a file of settings, a script or a note has a secret."""
+    if not may_have_secret(text):
+        return False
+    settings = _SETTING.finditer(text)
+    is_set = any(is_secret(each["name"], each["value"]) for each in settings if len(each["value"].split()) == 1)
+    return is_set or masked_text(text, is_secret) != text
+
+
 def masked_foreign_settings(text: str) -> str:
     """Return another program's settings with "***" for all that might be a secret. They never run."""
     return _FOREIGN_SETTING.sub(r'\1"***"', masked_text(hide_passwords(text)))

@@ -13,7 +13,7 @@ from hexdag_lab.core.dag.asked import DOTS
 from hexdag_lab.core.dag.code.display import exported_answers
 from hexdag_lab.core.dag.dag import Dag, Entry
 from hexdag_lab.core.dag.node import NodeSpec
-from hexdag_lab.core.dag.tasks import TITLE, is_task
+from hexdag_lab.core.dag.tasks import ESCAPED_INPUTS, TITLE, is_task
 from hexdag_lab.core.dag.wiring import MANY
 from hexdag_lab.core.runs.computation import TRY_SECONDS, AnswerAbove, Computation, SentBack, rows_digest
 from hexdag_lab.core.runs.inputs import names_no_input, shared_inputs, taken_by_parameter
@@ -107,6 +107,33 @@ def run_inputs_for(state: RunState, name: str) -> dict[str, str]:
     if takes_all_inputs(state, entry):
         return {key: key for key in shared_inputs(state.dag, state.inputs)}
     return taken_by_parameter(entry, state.inputs)
+
+
+def opened_inputs(state: RunState, name: str) -> tuple[str, ...]:
+    """Return the inputs whose paths and databases a node's code may open. A result opens nothing.
+
+    An input that the node gets without naming it may be meant for another node, as a holdout is."""
+    named = _named_inputs(state, state.dag.entries[name])
+    unnamed = {param: key for param, key in run_inputs_for(state, name).items() if param not in named}
+    if not unnamed:
+        return tuple(named)
+    above = state.dag.above(name)
+    taken_keys, inherited_keys = set[str](), set[str]()
+    for other, entry in state.dag.entries.items():
+        keys = _named_inputs(state, entry).values()
+        taken_keys.update(keys)
+        if other in above and computes(state, entry.spec):  # a follow-up may read what its answer has read
+            inherited_keys.update(keys)
+    return (*named, *(param for param, key in unnamed.items() if key in inherited_keys or key not in taken_keys))
+
+
+def _named_inputs(state: RunState, entry: Entry) -> dict[str, str]:
+    """Return the run's inputs that a node takes, without those that a follow-up gets from the answer above it."""
+    spec, inputs = entry.spec, taken_by_parameter(entry, state.inputs)
+    if not spec.input_order:
+        return inputs
+    named = {ESCAPED_INPUTS.get(given, given) for given in takewhile(DOTS.__ne__, spec.input_order)}
+    return {param: key for param, key in inputs.items() if param in named or key == f"{spec.name}.{param}"}
 
 
 def upstreams_for(entry: Entry) -> dict[str, str]:
@@ -206,6 +233,7 @@ def computation_of(state: RunState, name: str) -> Computation | None:
         sent_back=_sent_back(state, name),
         asked_at=asked_at(state, name),
         tries_copy=is_untried_copy(state, name) and fitting_answer(state, name) is not None,
+        given=opened_inputs(state, name),
     )
 
 

@@ -64,6 +64,7 @@ class Computation(NamedTuple):
     sent_back: tuple[SentBack, ...] = ()  #: the answers that voters have sent back since one has passed
     asked_at: float = 0.0  #: when the task began, in unix seconds; a replay gets the same
     tries_copy: bool = False  #: `answer` is from another notebook, and the agent is asked only if its code fails
+    given: tuple[str, ...] = ()  #: the inputs whose paths and databases the code may open
 
 
 class AnswerAbove(NamedTuple):

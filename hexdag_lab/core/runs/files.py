@@ -6,9 +6,10 @@ from typing import Literal, NamedTuple
 
 from hexdag_lab.core.base.codec import record
 
-StampKind = Literal["file", "database", "listing", "matches", "tree", "trees"]
+StampKind = Literal["file", "database", "listing", "matches", "tree", "trees", "given"]
 """What a stamp covers: the content of a file; that of an SQLite file with its log; the names in a folder; the names
-that match a glob pattern; all files below a folder; or all files that match a pattern or are below a match."""
+that match a glob pattern; all files below a folder; all files that match a pattern or are below a match; or the files
+that a path opens to a task."""
 PATTERNS = ("matches", "trees")  #: the kinds whose path is a glob pattern
 
 

@@ -354,6 +354,7 @@ class Confined(NamedTuple):
     planned    the graph that its node saw in the run, and the decisions that it got there
     is_silent  nothing that it prints or draws is kept, because it has the rows of the holdout
     agent_code  what it runs for an agent that computes; None in a study
+    given      the absolute paths that a person has given to its task;  closed  what these do not open
     """
 
     study: str
@@ -375,3 +376,5 @@ class Confined(NamedTuple):
     planned: PlannerPast | None = None
     is_silent: bool = False
     agent_code: AgentCode | None = None
+    given: tuple[str, ...] = ()
+    closed: tuple[str, ...] = ()

@@ -19,7 +19,7 @@ from functools import cache, lru_cache, partial
 from hashlib import sha256
 from itertools import count, islice
 from stat import S_ISREG
-from typing import BinaryIO
+from typing import TYPE_CHECKING, BinaryIO
 
 from hexdag_lab.core.base.field_types import encodable
 from hexdag_lab.core.base.wording import and_more
@@ -27,6 +27,9 @@ from hexdag_lab.core.dag.code.own_code import PACKAGE_FOLDERS
 from hexdag_lab.core.runs.files import PATTERNS, Files, LabLocation, Stamp, StampKind
 
 from .databases import LOGS, SUFFIXES, is_companion, may_be_locked
+
+if TYPE_CHECKING:
+    from .given import Contents
 
 MOST_BYTES = 2**30  #: that are hashed for one attempt; further files are compared by size and time
 MOST_STAMPS = 1500  #: of one result, so that its event fits into every store; also the most files hashed in a tree
@@ -65,6 +68,17 @@ def _logs_of(path: str) -> FolderMembers:
     return [(target + ending, stat) for ending in LOGS if (stat := status(target + ending)) and stat.st_size]
 
 
+def _with_logs(contents: Contents) -> FolderMembers:
+    is_single = len(contents.files) == 1  # a database that is given by itself may have any name
+    databases = [path for path, _ in contents.files if is_single or path.endswith(SUFFIXES)]
+    return [*contents.files, *(log for path in databases for log in _logs_of(path))]
+
+
+def signature_of_all(listings: Iterable[Contents]) -> str:
+    """Text that changes whenever a file that some given paths open is added, written or removed."""
+    return _stat([member for contents in listings for member in _with_logs(contents)])
+
+
 def is_below(path: str, folder: str) -> bool:
     """Whether a path is a folder or inside it. Both are absolute and normalized."""
     return path == folder or path.startswith(folder.rstrip(os.sep) + os.sep)
@@ -73,8 +87,8 @@ def is_below(path: str, folder: str) -> bool:
 class Disk:
     """The files of this machine, without those of the lab itself. Use one for one attempt or comparison."""
 
-    def __init__(self, site: LabLocation) -> None:
-        self._site, self._own, self._bytes_left = site, frozenset(site.own), MOST_BYTES
+    def __init__(self, site: LabLocation, most_bytes: int = MOST_BYTES) -> None:
+        self._site, self._own, self._bytes_left = site, frozenset(site.own), most_bytes
 
     def stamp(self, path: str, kind: StampKind, *, name: str) -> Stamp:
         """The stamp of an absolute path as it is now, under another `name`."""
@@ -112,6 +126,10 @@ class Disk:
             return [(entry.path, None) for entry in self._entries(path)]
         if kind == "matches":
             return [(match, None) for match in self.matches(path)]
+        if kind == "given":
+            from .given import contents_of  # most runs give no path to an agent
+
+            return _with_logs(contents_of(path, self._site.own))
         below = dict.fromkeys(islice(self.files_of(path, kind), MOST_IN_TREE))
         logs = [log for file in below if file.endswith(SUFFIXES) for log in _logs_of(file)]
         return [(file, stat) for file in below if (stat := status(file)) and S_ISREG(stat.st_mode)] + logs
@@ -234,10 +252,15 @@ def _digest(top: str, kind: str, members: FolderMembers, by_time: bool) -> str:
     shared = len(fixed_part(top) if kind in PATTERNS else top)
     parts = []
     for path, found in members:
-        content = "" if found is None else f"{found.st_size}:{found.st_mtime_ns}" if by_time else _content(path, found)
+        content = "" if found is None else _times(found, kind) if by_time else _content(path, found)
         parts += [path[shared:], content]
     whole = _short("\0".join(parts))
     return f"{BY_TIME * by_time}{_size(members)}:{whole}"
+
+
+def _times(found: os.stat_result, kind: str) -> str:
+    """A copy can keep a file's size and mtime. An answer is cheap to run again, so all times of its files count."""
+    return signature(found) if kind == "given" else f"{found.st_size}:{found.st_mtime_ns}"
 
 
 def fixed_part(pattern: str) -> str:

@@ -8,8 +8,8 @@ import tempfile
 from collections import deque
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, replace
-from functools import cache
+from dataclasses import dataclass, field, replace
+from functools import cache, cached_property
 from importlib.machinery import ModuleSpec, all_suffixes
 from importlib.util import spec_from_file_location
 from itertools import islice
@@ -72,7 +72,7 @@ def _private_files() -> frozenset[str]:
     return frozenset(map(os.path.realpath, paths))
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class ReadablePaths:
     """The files that confined code can read. All paths are absolute, and only those in `spelled` have links.
 
@@ -83,6 +83,8 @@ class ReadablePaths:
         editable: The folders of the packages that are installed for editing, by name.
         code: The modules in those folders. Their other files are the project's data.
         hidden: What stays unreadable, whatever else is allowed.
+        given: The paths that a person has given to one task, each with its target. No link below them counts.
+        closed: What those do not open. It is readable only if something else allows it, as in a project's .venv.
     """
 
     spelled: tuple[str, ...]
@@ -91,6 +93,8 @@ class ReadablePaths:
     editable: Mapping[str, str]
     code: frozenset[str]
     hidden: frozenset[str] = frozenset()
+    given: Mapping[str, str] = field(default_factory=dict)
+    closed: frozenset[str] = frozenset()
 
     @classmethod
     def of(cls, read: Iterable[str], directory: str) -> ReadablePaths:
@@ -107,11 +111,17 @@ class ReadablePaths:
         allowed = self.allowed.union(map(os.path.realpath, joined))
         return replace(self, spelled=(*self.spelled, *map(os.path.abspath, joined)), allowed=allowed)
 
+    def with_given(self, paths: Iterable[str], closed: Iterable[str]) -> ReadablePaths:
+        """Return the same with the absolute paths of a task, apart from what is closed below them."""
+        given = {path: os.path.realpath(path) for path in paths}
+        return replace(self, given=given, closed=frozenset(map(os.path.realpath, closed)))
+
     def without(self, paths: Iterable[str]) -> ReadablePaths:
         """Return the same without some paths, and without the folders of labs."""
         labs = [os.path.join(path, LAB_FOLDER) for path in self.allowed]
         temporary = Path(tempfile.gettempdir()).resolve()
-        if not self.allowed.isdisjoint(lineage(str(temporary))):  # labs keep secrets there, and attempts their files
+        # Labs keep secrets there, and attempts their files.
+        if not self.allowed.union(self.given.values()).isdisjoint(lineage(str(temporary))):
             labs += map(str, temporary.glob("hexdag-*"))
         hidden = (os.path.realpath(path) for path in (*paths, *labs) if os.path.lexists(path))
         return replace(self, hidden=self.hidden.union(hidden))
@@ -120,7 +130,20 @@ class ReadablePaths:
         """Return whether a file can be read, however its absolute path is spelled."""
         folders = lineage(os.path.realpath(path))
         is_listed = any(folder in self.allowed or folder in self.installed for folder in folders)
-        return (is_listed or folders[0] in self.code) and self.hidden.isdisjoint(folders)
+        return (is_listed or folders[0] in self.code or self._is_given(folders)) and self.hidden.isdisjoint(folders)
+
+    def _is_given(self, folders: list[str]) -> bool:
+        """The nearest folder decides, because a second path may lead into a folder that the first one closes."""
+        for folder in folders:
+            if folder in self._given_targets:
+                return True
+            if folder in self.closed:
+                return False
+        return False
+
+    @cached_property
+    def _given_targets(self) -> frozenset[str]:
+        return frozenset(self.given.values())
 
     def hides(self, path: str) -> bool:
         """Return whether a file stays unreadable even if it is allowed."""
@@ -224,6 +247,10 @@ def path_rules(sandbox: Sandbox, readable: ReadablePaths) -> Iterator[PathRule]:
     for path in (*readable.installed, *map(os.path.realpath, system), *readable.allowed, *readable.code):
         if not readable.hidden or readable.hidden.isdisjoint(lineage(path)):
             yield from _read_rules(path, readable.hidden, above_hidden)
+    above_closed = above_hidden.union(folder for path in readable.closed for folder in lineage(path)[1:])
+    for path in readable.given.values():
+        if readable.hidden.isdisjoint(lineage(path)):
+            yield from _read_rules(path, readable.hidden | (readable.closed - {path}), above_closed)
     yield from (PathRule(folder, LIST) for folder in readable.editable.values())
     yield PathRule(os.devnull, WRITE)
     if sandbox.gpu:

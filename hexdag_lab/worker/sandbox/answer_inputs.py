@@ -1,4 +1,7 @@
-"""Withholds the inputs that have a secret from an agent's code, and fails a node that cannot do without them."""
+"""What an agent's code may read: its inputs, and the files and databases that a person has given with them.
+
+An input with a secret is withheld, and a node that cannot do without it fails.
+"""
 
 from __future__ import annotations
 
@@ -7,9 +10,17 @@ from typing import Any, NamedTuple
 
 from hexdag_lab.core.base.errors import NoRetry, SchemaError
 from hexdag_lab.core.dag.code.proposed_text.answer_function import parameters_in
-from hexdag_lab.core.dag.tasks import do_task
+from hexdag_lab.core.dag.tasks import ESCAPED_INPUTS, do_task
 from hexdag_lab.core.runs.inputs import names_no_input, taken_by_parameter
-from hexdag_lab.serialization.data_values import SecretPlace, is_lazy_table, is_plain_table, is_table, leaves_of
+from hexdag_lab.serialization.data_sources import Source
+from hexdag_lab.serialization.data_values import (
+    SecretPlace,
+    is_lazy_table,
+    is_plain_table,
+    is_table,
+    leaves_of,
+    sources_in,
+)
 from hexdag_lab.worker.code_inputs import Secret, secret_in, variable_names
 from hexdag_lab.worker.context import RunContext
 
@@ -19,6 +30,7 @@ class CodeInputs(NamedTuple):
 
     values: dict[str, Any]  #: by variable
     withheld: dict[str, Secret]  #: by the name of the input
+    sources: dict[str, list[Source]]  #: by variable: the paths and databases that the code may open
 
 
 def inputs_for_code(ctx: RunContext, inputs: Mapping[str, Any]) -> CodeInputs:
@@ -30,7 +42,16 @@ def inputs_for_code(ctx: RunContext, inputs: Mapping[str, Any]) -> CodeInputs:
         is_data = secret.place is not None and not _is_for_others(ctx, name, secret.place, values)
         if _is_needed(ctx, name, variables[name], is_data=is_data):
             raise NoRetry(SchemaError(f"the input {secret.problem(name)}; {secret.fix}"))
-    return CodeInputs(values, secrets)
+    given = [variable for name, variable in variables.items() if variable in values and _is_given(ctx, name)]
+    sources = {variable: group for variable in given if (group := sources_in(values[variable]))}
+    return CodeInputs(values, secrets, sources)
+
+
+def _is_given(ctx: RunContext, name: str) -> bool:
+    """Whether a person has given an input to this task. A task's agent gets a few inputs under other names."""
+    assert ctx.task.computation is not None
+    parameters = (name, ESCAPED_INPUTS.get(name), name.removeprefix("result of "))
+    return any(parameter in ctx.task.computation.given for parameter in parameters)
 
 
 def _is_for_others(ctx: RunContext, name: str, place: SecretPlace, values: Mapping[str, Any]) -> bool:

@@ -28,7 +28,7 @@ class AnswerWatch(Watch):
 
     def __init__(self, task: Task, directory: str) -> None:
         super().__init__(task, lambda _: None, own_process=True)
-        self._source = task.params["source"]
+        self._source = task.params.get("source", "")
         self._directory = directory
         self._prepared_at = time.time_ns()
         self._stand_in: StandInFolder | None = None

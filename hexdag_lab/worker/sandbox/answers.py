@@ -35,7 +35,8 @@ def run_answer(inputs: dict[str, Any]) -> Any:
     assert ctx.task.computation.answer is not None
     ctx.notes()  # after this look, a further note makes the node start again, and its agent is asked
     services = current_services.get()
-    scratch = Scratch(ctx.task, services, inputs_for_code(ctx, inputs).values)
+    code_inputs = inputs_for_code(ctx, inputs)
+    scratch = Scratch(ctx.task, services, code_inputs.values, code_inputs.sources)
     outcome = call_answer(ctx, scratch, ctx.task.computation.answer.source)
     if outcome.error:
         fix = steer_call(ctx.task.run, ctx.node, REPAIR)

@@ -163,7 +163,9 @@ class ConfinedAttempt:
         readable = _readable(confined.study, sandbox.read, directory, (self._home, *sys.path))
         readable = readable.with_files(confined.files, directory)
         databases = [*readable.spelled, *(path for path in readable.allowed if path.endswith(SUFFIXES))]
-        readable = readable.with_files(companions_of(databases), directory).without(hidden)
+        readable = readable.with_files(companions_of(databases), directory)
+        readable = readable.with_given([*confined.given, *companions_of(confined.given)], confined.closed)
+        readable = readable.without(hidden)
         unset = self._environment.keys() - self._variables.keys() - self._stand_ins().keys()
         return Restrictions(sandbox, directory, readable, unset, outputs)
 

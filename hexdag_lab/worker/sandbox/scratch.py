@@ -11,7 +11,7 @@ from __future__ import annotations
 import re
 import threading
 from base64 import b64decode
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
 from functools import cache
@@ -19,6 +19,7 @@ from hashlib import sha256
 from typing import Any, NamedTuple
 
 from hexdag_lab.core.base.errors import HexdagError, NoRetry, SchemaError
+from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.wording import size
 from hexdag_lab.core.dag.answer import steer_call
 from hexdag_lab.core.dag.answer_places import refusal_of_place
@@ -32,6 +33,8 @@ from hexdag_lab.core.runs.sandbox import AgentCode, Confined, describe_denials, 
 from hexdag_lab.core.runs.surroundings import Surroundings
 from hexdag_lab.pickling.ship import pack
 from hexdag_lab.serialization import plain
+from hexdag_lab.serialization.data_sources import DataSource, Source
+from hexdag_lab.serialization.original import original
 from hexdag_lab.serialization.picture import Picture
 from hexdag_lab.support.stopped import Stopped
 from hexdag_lab.worker.cell.recording import OutputItem
@@ -44,9 +47,11 @@ from .attempt import ConfinedAttempt
 from .denials import requests_in, written
 from .displays import MOST_OUTPUT, checked_output
 from .exchange import Exchanged
+from .file_text import ListedFile
+from .given_files import GivenFiles, check_sources
 from .outage import is_disk_full
 from .reply import ChildReply, failure_without_reply, reply_of
-from .scratch_child import CODE_ERROR, call_function, run_cell
+from .scratch_child import CODE_ERROR, call_function, describe_sources, run_cell
 from .scratch_inputs import ScratchInput, prepare_input
 
 #: With another seed, `list(set(…))` has another order, and a rerun would seem to have a new result.
@@ -82,20 +87,31 @@ class CodeOutcome(NamedTuple):
 class Scratch:
     """The sandbox of one attempt. `values` are the inputs that the code may get, by name. Any thread may use it.
 
-    Make it before any model is called. It raises if this worker cannot run the code, and else warms the server up.
+    `sources` are the paths and databases among those that the code may open; see `inputs_for_code`.
+
+    Make it before any model is called. It raises if this worker cannot run the code or lacks a path, and else warms the
+    server up.
     """
 
-    def __init__(self, task: Task, services: WorkerServices, values: Mapping[str, Any]) -> None:
+    def __init__(
+        self,
+        task: Task,
+        services: WorkerServices,
+        values: Mapping[str, Any],
+        sources: Mapping[str, Sequence[Source]] = FrozenDict(),
+    ) -> None:
         assert task.computation is not None
         self._task, self._computation = task, task.computation
         self._services, self._values = services, values
+        self.sources = sources
         self._inputs: dict[str, ScratchInput] = {}  # prepared at their first use, since tries that replay need none
         self._lock = threading.Lock()
         if task.each is not None:  # its agent was added again with `python=True`, after the map had been accepted
             raise NoRetry(refusal_of_place(task.node, task.proposer, is_queue=False))
         with off_the_loop():
             self._check_worker()
-            self._attempt_for(run_cell, {}, {}).warm_up()
+            self._attempt_for(run_cell, {}, {}, GivenFiles({}, None)).warm_up()
+            check_sources(sources, task.site, services.worker)
 
     def run_cell(self, source: str) -> CodeOutcome:
         """Run a text like a notebook's cell, with the inputs, `pd`, `np` and `plt` as its variables."""
@@ -106,6 +122,14 @@ class Scratch:
         """Call the function that a text defines, with the inputs that it has parameters for."""
         names = [parameter for parameter in parameters if parameter in self._values]
         return self._run(call_function, {"source": source, "name": name}, names)
+
+    def given_files(self) -> GivenFiles:
+        """Return the files that the code may open, as they are now."""
+        return GivenFiles(self.sources, self._task.site)
+
+    def describe(self, files: Sequence[ListedFile], databases: Sequence[DataSource], room: int) -> CodeOutcome:
+        """Describe some of the sources in at most `room` characters. A damaged file may crash its reader."""
+        return self._run(describe_sources, {}, (), {"files": files, "databases": databases, "room": room})
 
     def _check_worker(self) -> None:
         obstacle = "" if self._computation.sandbox is None else confine.obstacle()
@@ -122,19 +146,28 @@ class Scratch:
 
     # -- to the child
 
-    def _run(self, function: Callable[..., Any], params: dict[str, str], names: Iterable[str]) -> CodeOutcome:
+    def _run(
+        self,
+        function: Callable[..., Any],
+        params: dict[str, str],
+        names: Iterable[str],
+        own_inputs: Mapping[str, Any] = FrozenDict(),
+    ) -> CodeOutcome:
         with off_the_loop(), self._slot():
             if not self._is_wanted():
                 raise Stopped
             try:
                 inputs = {name: self._input(name) for name in names}
-                attempt = self._attempt_for(function, params, inputs)
+                inputs |= {name: ScratchInput(original(value).kept()) for name, value in own_inputs.items()}
+                given = self.given_files()
+                attempt = self._attempt_for(function, params, inputs, given)
                 got = attempt.run_child(_packed(function), self._is_wanted)
             except (HexdagError, OSError) as error:
                 raise self._fault(str(error)) from error
             if got.withdrawn:
                 raise Stopped
-            return self._outcome_of(got, attempt, is_call=function is call_function)
+            outcome = self._outcome_of(got, attempt, is_call=function is call_function)
+            return outcome._replace(files=given.add_to(outcome.files))
 
     def _slot(self) -> AbstractContextManager[None]:
         seat = self._services.seat
@@ -155,10 +188,23 @@ class Scratch:
             return self._inputs[name]
 
     def _attempt_for(
-        self, function: Callable[..., Any], params: dict[str, str], inputs: Mapping[str, ScratchInput]
+        self,
+        function: Callable[..., Any],
+        params: dict[str, str],
+        inputs: Mapping[str, ScratchInput],
+        given: GivenFiles,
     ) -> ConfinedAttempt:
         own = self._task
-        role: AgentCode = "try" if function is run_cell else "answer"
+        role: AgentCode = "answer" if function is call_function else "try"
+        confined = Confined(
+            own.run,
+            self._computation.sandbox,
+            preload=("pandas",),
+            plain=True,
+            agent_code=role,
+            given=given.paths,
+            closed=given.closed,
+        )
         task = Task(
             run=own.run,
             node=own.node,
@@ -168,11 +214,11 @@ class Scratch:
             sees=own.sees,
             code=sha256(_packed(function)).hexdigest(),
             params=params,
-            inputs=tuple(Input(MANY, name, 0, given.reference) for name, given in inputs.items()),
+            inputs=tuple(Input(MANY, name, 0, each.reference) for name, each in inputs.items()),
             collector="inputs",
             timeout=self._computation.seconds,
             site=own.site,
-            confined=Confined(own.run, self._computation.sandbox, preload=("pandas",), plain=True, agent_code=role),
+            confined=confined,
         )
         return ConfinedAttempt(
             task,
@@ -180,7 +226,7 @@ class Scratch:
             self._services,
             surroundings=self._surroundings(),
             defaults=_REPEATABLE,
-            shared_inputs=[given.shared for given in inputs.values() if given.shared is not None],
+            shared_inputs=[each.shared for each in inputs.values() if each.shared is not None],
             imports=("matplotlib",) if _DRAWS.search(params.get("source", "")) else (),
         )
 

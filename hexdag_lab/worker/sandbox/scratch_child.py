@@ -1,4 +1,4 @@
-"""The two nodes that run an agent's code inside the sandbox. Only `scratch` uses them."""
+"""The nodes that run an agent's code inside the sandbox, and describe its files there. Only `scratch` uses them."""
 
 from __future__ import annotations
 
@@ -67,6 +67,20 @@ def call_function(source: str, name: str, inputs: dict[str, Any]) -> PlainResult
         result = encode_result(variables[name](**inputs))
         figure_log.show(result)
     return PlainResult(result)
+
+
+def describe_sources(inputs: dict[str, Any]) -> PlainResult:
+    """Describe the listed "files" and the "databases" of one input."""
+    from .file_text import describe_files
+
+    files, databases = inputs["files"], inputs["databases"]
+    room = inputs["room"] // (bool(files) + len(databases)) - 1
+    with _describing_errors():
+        parts = [describe_files(files, room)] if files else []
+        for database in databases:
+            heading = f"{database!r}:\n" if files or len(databases) > 1 else ""
+            parts.append(heading + database.describe(room - len(heading)))
+    return PlainResult(plain.dumps("\n".join(parts)))
 
 
 def _widen_pandas(pandas: ModuleType) -> None:

@@ -57,7 +57,7 @@ class StandInFolder:
             self.reach(folder, writing=True)
             self.open_folder(folder)
             os.makedirs(self.twin(folder), exist_ok=True)  # a worker's machine may lack it
-        for path in self._readable.spelled:
+        for path in (*self._readable.spelled, *self._readable.given):
             self.reach(path)
         folders = [directory, os.path.dirname(directory)] if b".." in code else [directory]
         for folder in islice(folders, MOST_NAMED):  # the list grows meanwhile

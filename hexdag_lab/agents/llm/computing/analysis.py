@@ -45,6 +45,7 @@ from hexdag_lab.worker.files.watch import note_sandbox_files
 from hexdag_lab.worker.reporter.agent_link import AgentLink
 from hexdag_lab.worker.sandbox.answer_inputs import inputs_for_code
 from hexdag_lab.worker.sandbox.answers import return_type
+from hexdag_lab.worker.sandbox.source_texts import source_texts
 from hexdag_lab.worker.services import current_services
 from hexdag_lab.worker.surroundings.notices import warn_user
 
@@ -54,6 +55,7 @@ from .tries import TriedFunction, Tries
 
 MAX_ACTION = 400  #: characters of the line about one action
 MAX_QUOTED = 80  #: characters of a reply in an error
+MAX_CLOSED = 10  #: files that the log names as closed
 CALLS_TO_DEFINE = 2  #: one for the try, and one for the words
 NO_CODE = TriedFunction(source="", outcome="", pictures=(), tried=None)
 
@@ -70,10 +72,11 @@ class Analysis:
         self._agent, self._ctx, self._computation = agent, ctx, ctx.task.computation
         self._is_task = ctx.asked is do_task
         self._question = given[TEXT] if self._is_task else inspect.cleandoc(ctx.asked.__doc__ or ctx.node)
-        self._inputs, withheld = inputs_for_code(ctx, given)
-        self._tries = Tries(ctx, current_services.get(), self._inputs)
-        self._tell_of_missing_inputs(withheld)
-        self._inputs_text = describe_inputs(self._inputs)
+        inputs = inputs_for_code(ctx, given)
+        self._inputs = inputs.values
+        self._tries = Tries(ctx, current_services.get(), inputs)
+        self._tell_of_missing_inputs(inputs.withheld)
+        self._inputs_text = describe_inputs(self._inputs, source_texts(self._tries.scratch, self._tries.given))
         self._pictures = shown_pictures_in(self._inputs)
         self._reader = NoteReader(ctx)
         self._present: TriedFunction | None = None  # the code that the node has already
@@ -91,6 +94,9 @@ class Analysis:
             # A task that gets all inputs also meets the keys that are meant for other nodes.
             if secret.place is not None or not names_no_input(ctx.dag.entries[ctx.node]):
                 warn_user(text)
+        closed = [pair for contents in self._tries.given.contents.values() for pair in contents.withheld.items()]
+        for path, reason in closed[:MAX_CLOSED]:
+            ctx.log(f"{self._agent.agent} cannot read {path}, which {reason}")
 
     async def run(self) -> Any:
         """Ask the model. Return only if it repeats the words without code that have passed: they are the result."""

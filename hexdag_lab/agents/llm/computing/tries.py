@@ -41,6 +41,7 @@ from hexdag_lab.serialization.picture import Picture
 from hexdag_lab.serialization.preview import preview_of
 from hexdag_lab.worker.context import RunContext
 from hexdag_lab.worker.files.watch import with_declared_files
+from hexdag_lab.worker.sandbox.answer_inputs import CodeInputs
 from hexdag_lab.worker.sandbox.answers import call_answer, keep_blob, stored_output
 from hexdag_lab.worker.sandbox.scratch import CodeOutcome, SandboxFault, Scratch
 from hexdag_lab.worker.services import WorkerServices
@@ -83,14 +84,15 @@ class TriedFunction(NamedTuple):
 
 
 class Tries:
-    """The tries of one attempt. `inputs` are the variables of each."""
+    """The tries of one attempt. Each has `inputs` as its variables."""
 
-    def __init__(self, ctx: RunContext, services: WorkerServices, inputs: dict[str, Any]) -> None:
+    def __init__(self, ctx: RunContext, services: WorkerServices, inputs: CodeInputs) -> None:
         assert ctx.task.computation is not None
         self._ctx, self._services = ctx, services
-        named = [name for name in ctx.dag.nodes[ctx.node].input_order if name in inputs]
-        self._name, self._variables = python_name(ctx.node), list(dict.fromkeys([*named, *inputs]))
-        self._scratch = Scratch(ctx.task, services, inputs)
+        named = [name for name in ctx.dag.nodes[ctx.node].input_order if name in inputs.values]
+        self._name, self._variables = python_name(ctx.node), list(dict.fromkeys([*named, *inputs.values]))
+        self.scratch = Scratch(ctx.task, services, inputs.values, inputs.sources)
+        self.given = self.scratch.given_files()  #: as they are when the conversation begins
         # By place, since the calls of one answer run side by side.
         self._definitions: dict[TryPlace, TriedFunction] = {}
         self._steps: dict[TryPlace, TryRecord] = {}
@@ -98,7 +100,7 @@ class Tries:
         self._present_code = ""
         self._keep = partial(keep_blob, ctx, services)
         self._computation = ctx.task.computation
-        self.matter = _matter_of(ctx.task.computation)
+        self.matter = _matter_of(ctx.task.computation, self.given.files)
         self._is_sandboxed = ctx.task.computation.sandbox is not None
         self._has_fault = False
         self._new_results: list[Tried] = []  # those that this attempt has stored
@@ -122,6 +124,8 @@ class Tries:
         """The files that the tries have read, each as it was at first. Words without code rest on them all."""
         steps = (self._steps[place] for place in sorted(self._steps, reverse=True))
         reads: list[Files] = [decode(step["read_files"]) for step in steps if "read_files" in step]
+        if self.given.paths:  # the model has read their description, also if it has made no try
+            reads.append(self.given.files)
         stamps = {(stamp.path, stamp.kind): stamp for files in reads for stamp in files.stamps}
         return replace(reads[0], stamps=tuple(stamps[key] for key in sorted(stamps))) if reads else NO_FILES
 
@@ -205,7 +209,7 @@ class Tries:
                     raise
 
     def _run(self, code: str) -> TryRecord:
-        outcome = self._scratch.run_cell(code)
+        outcome = self.scratch.run_cell(code)
         printed, error = _excerpt(outcome.printed), _excerpt(outcome.traceback)
         output = "\n".join(filter(None, [printed, error]))
         step = self._new_record(None, "", error=error)
@@ -237,7 +241,7 @@ class Tries:
         if unknown := self._unknown_parameters(source):
             text = prompts.UNKNOWN_PARAMETER.format(name=name, parameter=unknown[0], first_line=self.first_line)
             return self._new_record(source, text, error=text)
-        outcome = call_answer(self._ctx, self._scratch, source)
+        outcome = call_answer(self._ctx, self.scratch, source)
         if outcome.error:
             error = masked_text(cut(outcome.traceback, MAX_PRINTED))
             text = prompts.CALL_FAILS.format(name=name, error=framed_whole(error, TRY_TOOL))
@@ -290,12 +294,12 @@ def _excerpt(text: str) -> str:
     return masked_text(cut(text.rstrip(), MAX_PRINTED))
 
 
-def _matter_of(computation: Computation) -> list[str]:
+def _matter_of(computation: Computation, given: Files) -> list[str]:
     """Return what decides a try's outcome besides its code. Without it, a try would replay with earlier data.
 
     An upstream's result counts by its fence, since it may get its digest between two attempts."""
     marks = (f"{name} {mark.fence or mark.sha256}" for name, mark in sorted(computation.inputs.items()))
-    return [computation.question, *marks]
+    return [computation.question, *marks, *(stamp.digest for stamp in given.stamps)]
 
 
 def _definition_of(step: TryRecord) -> TriedFunction:
