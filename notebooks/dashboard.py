@@ -2,7 +2,7 @@
 
 It watches the lab of the store in HEXDAG_STORE (default: the one in this directory), also while the notebook that leads
 it is busy. It prints an address that signs the lab's owner in: at once with `--warm`, else when the first page is
-opened. Without that or a login, a page on this machine can only look, and a page on another host shows nothing.
+opened. Without that or a login, a page shows nothing.
 
 With `panel serve --basic-auth users.json`, whoever logs in votes under the login's name. With OAuth, where anybody may
 log in, only those vote whom HEXDAG_LOGINS names: "marie@example.org=marie lea@example.org=lea".

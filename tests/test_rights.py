@@ -338,6 +338,7 @@ ON_A_PAGE: dict[str, list[dict[str, Any]]] = {
     "choose": [{"draft": "next", "choice": 0}],
 }
 OVER_HTTP = {"/api/vote": [VOTE], "/api/answer": [ANSWER], "/api/test": [{"proposal": "r/p1"}]}
+OVER_HTTP["/api/act"] = [{"act": "vote", **VOTE}]
 OVER_HTTP["/api/rate"] = [{"queue": "r", "key": "T0", "rating": "bad"}]
 OVER_HTTP["/api/add"] = [{"queue": "r", "cases": {"T2": "hello"}}]
 OVER_HTTP["/api/retry"] = [{"queue": "r", "items": ["T1"]}]

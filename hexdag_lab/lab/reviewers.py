@@ -52,6 +52,11 @@ def add_to_open_runs(connection: Connection, runs: Sequence[str], name: str) -> 
     return new
 
 
+def has_seat(connection: Connection, runs: Sequence[str], name: str) -> bool:
+    """Return whether somebody is a member of one of some runs."""
+    return any(name in _feed_of(connection, run_id).state.seats for run_id in runs)
+
+
 def _feed_of(connection: Connection, run_id: str) -> Feed:
     """Read a run. A damaged one must not keep the dashboard of the others from starting."""
     with suppress(Damaged):

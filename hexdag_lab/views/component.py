@@ -17,6 +17,7 @@ from typing import Any, ClassVar
 import panel as pn
 from bokeh.document import Document
 from bokeh.events import Event
+from panel.auth import LogoutHandler
 from panel.custom import JSComponent
 from panel.io.notebook import push
 from panel.io.state import set_curdoc
@@ -24,10 +25,12 @@ from panel.models.esm import DataEvent, ESMEvent
 
 from .model.messages import GoMessage, ToPage, ToServer
 from .render.module import STATIC
+from .session.sign_out import SignedInScreen, Visit, sign_out
 from .session.updates import OpenScreen, PageClosed
 from .session.workbench import SendToPage
 
 PATIENCE = 5.0  #: seconds between two checks whether the page of an unsent message is still open
+LOGIN_COOKIE = "user"  #: Panel's
 _USE_REPORT = "To share a run as a file, use <code>run.report(path)</code>."
 _pushing = threading.Lock()  # the components of one output share a document
 
@@ -63,6 +66,10 @@ class Component(JSComponent):
     def _open(self, send: SendToPage, *, served: bool) -> OpenScreen:
         """Create the server's side for one viewer: a visitor of Panel's current session, or a notebook's owner."""
         raise NotImplementedError
+
+    def _visit(self, document: Document) -> Visit:
+        """Return how the viewer of a served page is signed in."""
+        return login_visit(document)
 
     def _asked(self) -> GoMessage | None:
         """Return the message that makes a bench show what the parameters select."""
@@ -106,8 +113,13 @@ class Component(JSComponent):
             return
         if rendering.bench is None:
             with set_curdoc(rendering.document):
-                rendering.bench = self._open(rendering.send, served=rendering.document.session_context is not None)
+                rendering.bench = self._open_for(rendering)
         self._heard(rendering.bench, event.data)
+
+    def _open_for(self, rendering: _Rendering) -> OpenScreen:
+        if rendering.document.session_context is None:
+            return self._open(rendering.send, served=False)
+        return SignedInScreen(partial(self._open, served=True), rendering.send, self._visit(rendering.document))
 
     def _cleanup(self, root: Any = None) -> None:
         for id_, rendering in list(self._renderings.items()):
@@ -133,6 +145,21 @@ class Component(JSComponent):
         )
         self._in_cells.append(widget.bench)
         return widget._repr_mimebundle_()
+
+
+def login_visit(document: Document) -> Visit:
+    """Return the login of Panel's current session, which ends when its user opens Panel's page for logging out."""
+    address = getattr(document.session_context, "logout_url", None)
+    if not address or LOGIN_COOKIE not in pn.state.cookies:
+        return Visit()
+    # Panel only deletes its cookies there, and `panel serve` lets an app add no handler of its own.
+    LogoutHandler.prepare = _end_login  # type: ignore[method-assign]
+    return Visit(login=pn.state.cookies[LOGIN_COOKIE], exit=address)
+
+
+def _end_login(self: LogoutHandler) -> None:
+    if self.get_signed_cookie(LOGIN_COOKIE, max_age_days=pn.config.oauth_expiry):
+        sign_out(login=self.cookies[LOGIN_COOKIE].value)
 
 
 def _dispatch(document: Document, model: Any, message: ToPage) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import re
+import sys
 import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -154,3 +155,28 @@ def test_keys_decide_in_at_most_three(lab_process: Process, start: Start, pages:
     page.keyboard.press("Enter")
     assert "False REJECTED" in lab_process.line("ended")
     page.get_by_text(re.compile("Rejected by marie")).first.wait_for(timeout=15_000)
+
+
+def test_to_log_out_in_one_tab_ends_the_dashboard_and_the_widgets_in_the_others(
+    lab_process: Process, start: Start, pages: Pages, tmp_path: Path, port: int
+) -> None:
+    (tmp_path / "users.json").write_text(json.dumps({"marie": "her password"}))
+    app = "import hexdag_lab as hx\nfrom hexdag_lab import widgets\nwidgets.Approvals(hx.Lab(leader=False)).servable()"
+    (tmp_path / "app.py").write_text(app)
+    scripts = (str(Path(__file__).parents[2] / "notebooks" / "dashboard.py"), "app.py")
+    options = (f"--port={port}", "--address=127.0.0.1", "--basic-auth=users.json", "--cookie-secret=s3cret")
+    start(sys.executable, "-m", "panel", "serve", *scripts, *options).line("Starting Bokeh server with process id")
+    dashboard = pages.open("about:blank")
+    dashboard.context.route(re.compile("^https://"), lambda route: route.abort())  # Panel's own pages have a logo
+    dashboard.goto(f"http://127.0.0.1:{port}/dashboard")
+    dashboard.locator("input[name=username]").fill("marie")
+    dashboard.locator("input[name=password]").fill("her password")
+    dashboard.locator("input[type=submit], button[type=submit]").first.click()
+    dashboard.get_by_role("link", name="Sign out").wait_for(timeout=60_000)
+    widget, third = dashboard.context.new_page(), dashboard.context.new_page()
+    widget.goto(f"http://127.0.0.1:{port}/app")
+    assert widget.get_by_role("link", name="Sign out").get_attribute("href", timeout=60_000) == "/logout"
+    third.goto(f"http://127.0.0.1:{port}/logout")
+    for page in (dashboard, widget):
+        page.get_by_text("You have signed out").wait_for()
+        assert page.get_by_role("button", name="Approve").count() == 0

@@ -9,16 +9,17 @@ from urllib.parse import urlsplit
 
 import httpx
 import pytest
+from playwright.sync_api import expect
 
 import hexdag_lab as hx
 from tests.depth import first_or_all
 
-from .conftest import Pages, Serving, approve_button
+from .conftest import Pages, Serving, approve_button, tab
 
 pytestmark = [pytest.mark.timeout(120), pytest.mark.slow]
 
 TOKEN = "danas-secret"
-DANA, NOBODY = "Signed in as dana (token)", "Not signed in (read-only)"
+DANA, NOBODY = "Signed in as dana (token)", "This lab is not public"
 PROXIED = {"X-Forwarded-For": "192.0.2.7"}
 
 
@@ -114,3 +115,28 @@ def test_behind_a_proxy_the_cookie_opens_the_pages_and_nothing_else(root: str) -
         assert browser.get("/api/state").status_code == 401
         assert browser.get("/api/state", headers={"Authorization": f"Bearer {value}"}).status_code == 401
         assert "Secure" in browser.get(f"/?token={TOKEN}", headers={"X-Forwarded-Proto": "https"}).headers["Set-Cookie"]
+
+
+def test_signing_out_empties_all_tabs_and_the_token_signs_in_again(root: str, pages: Pages) -> None:
+    first = pages.open(f"{root}?token={TOKEN}")
+    colleague = pages.open(f"{root}?token=sams-secret")
+    second = first.context.new_page()
+    second.goto(root)
+    second.get_by_role("link", name="Sign out").click()
+    first.get_by_text("You have signed out").wait_for()
+    first.reload()
+    first.get_by_text(NOBODY).wait_for()
+    tab(colleague, "Runs")
+    colleague.get_by_role("heading", name="Runs").wait_for()
+    first.goto(f"{root}?token={TOKEN}")
+    first.get_by_text(DANA).wait_for()
+
+
+def test_back_and_forward_lead_through_the_pages(root: str, pages: Pages) -> None:
+    page = pages.open(f"{root}?token={TOKEN}&page=Decide")
+    for name in ("Runs", "Agents"):
+        tab(page, name)
+        page.wait_for_url(f"**page={name}*")
+    for move, name in ((page.go_back, "Runs"), (page.go_back, "Decide"), (page.go_forward, "Runs")):
+        move()
+        expect(page.locator("nav [aria-current=page]")).to_contain_text(name)

@@ -74,26 +74,25 @@ def test_two_tabs_show_one_state_also_after_a_reload_in_mid_run(
     second.get_by_text("Nothing waits for a decision").wait_for(timeout=15_000)
 
 
-def test_a_visitor_without_a_token_gets_no_buttons_and_sees_also_an_orphaned_run(
+def test_a_visitor_without_a_token_sees_nothing_and_one_with_it_also_an_orphaned_run(
     lab_process: Process, address: str, pages: Pages
 ) -> None:
-    page = pages.open(without_token(address))
-    page.get_by_text("Not signed in (read-only)").wait_for(timeout=30_000)
-    open_proposals(page)
-    for name in ("Run", "Decide"):
-        tab(page, name)
-        page.wait_for_url(re.compile(f"page={name}"))
-        page.get_by_text("Open the address that").wait_for()
-        assert page.get_by_role("button", name=re.compile("Approve|Reject|Ask for")).count() == 0
-    assert lab_process.child.poll() is None, "the run still waits"
-    wrong = pages.open(without_token(address) + "?token=guess")
-    wrong.get_by_text("Not signed in (read-only)").wait_for(timeout=30_000)
+    for query in ("", "?token=guess"):
+        visitor = pages.open(without_token(address) + query)
+        assert visitor.locator("body").inner_text().startswith("This lab is not public")
+        assert "extra" not in visitor.content()
+    page = pages.open(address)
     lab_process.kill()
     page.reload()
     tab(page, "Runs")
     page.get_by_text("its program has ended").first.wait_for(timeout=30_000)
     tab(page, "Run")
     graph_of(page).wait_for()
+    approve_button(page).click()
+    page.get_by_text("Your vote is saved").first.wait_for()
+    page.reload()
+    page.locator("header.top").get_by_text("Your vote is saved").wait_for()
+    assert page.get_by_text("Waits for you").count() == 0
 
 
 def test_the_graph_is_drawn_and_walks_by_keyboard(lab_process: Process, address: str, pages: Pages) -> None:
@@ -112,8 +111,7 @@ def test_panels_own_server_serves_the_same_pages(lab_process: Process, start: St
     served = start(sys.executable, "-m", "panel", "serve", str(script), f"--port={port}", "--address=127.0.0.1")
     served.line("Starting Bokeh server with process id")
     page = pages.open(f"http://127.0.0.1:{port}/dashboard")
-    page.get_by_text("Not signed in (read-only)").wait_for(timeout=60_000)
-    page.get_by_text("Open the address that `panel serve` printed").first.wait_for()
+    page.get_by_text("This lab is not public").wait_for(timeout=60_000)
     address = served.line("token=").split()[-1]
     token = address.rpartition("token=")[2]
     page = pages.open(address)

@@ -11,7 +11,7 @@ import pytest
 import hexdag_lab as hx
 from tests.depth import deep
 
-from .conftest import PHONE, Pages, Process, Start, dashboard_apart, lab_script, tab, without_token
+from .conftest import PHONE, Pages, Process, Start, dashboard_apart, lab_script, tab
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(240)]
 
@@ -49,9 +49,8 @@ def conflicts(tmp_path: Path) -> list[str]:
 def test_a_conflict_shows_both_intents_and_a_members_button_settles_it_for_all(
     lab_process: Process, address: str, pages: Pages, tmp_path: Path, screen: dict[str, Any]
 ) -> None:
-    visitor = opened(pages, without_token(address), **screen)
-    visitor.get_by_text("Sign in as a member to settle it.").wait_for()
-    assert visitor.get_by_role("button", name="Keep").count() == 0
+    colleague = opened(pages, address, **screen)
+    colleague.get_by_role("article", name="Conflict").wait_for()
     assert len(conflicts(tmp_path)) == 2
     page = opened(pages, address, **screen)
     for words in ("2 changes behind", "up to date", r"seconds=0\.2", r"seconds=0\.3"):
@@ -59,7 +58,7 @@ def test_a_conflict_shows_both_intents_and_a_members_button_settles_it_for_all(
     button = page.get_by_role("button", name="Keep marie's").locator("visible=true")
     button.tap() if screen else button.click()
     button.wait_for(state="detached")
-    visitor.get_by_role("article", name="Conflict").wait_for(state="detached")
+    colleague.get_by_role("article", name="Conflict").wait_for(state="detached")
     assert conflicts(tmp_path) == ["0.3"]
     assert pages.foreign() == []
     assert pages.errors == []

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from playwright.sync_api import expect
 
 from tests.browser.jupyter_pages import SHOW, notebook
 from tests.runtime.kit import until
@@ -242,3 +243,73 @@ def test_calls_of_a_tool_share_a_card_in_the_side_bar(
     side.get_by_label("Select all 2 shown").check(timeout=120_000)
     side.get_by_role("button", name="Approve 2 selected").click()
     assert "ended [1, 2] [True, True]" in lab.line("ended", 60)
+
+
+RESTARTS = """
+import threading, hexdag_lab as hx
+lab = hx.Lab(pool="inline", workers=2)
+lab.add_agent(hx.Agent("critic"))
+def fit(depth=1):
+    threading.Event().wait(200)
+run = lab.start(hx.Dag.of(fit), run_id="working")
+for number in range(8):
+    lab.start(hx.Dag.of(hx.NodeSpec("one", lambda: 1))).wait(60)
+p = run.set_params("fit", {"depth": 2}, by="critic")
+print("ready", flush=True)
+while not p.tally.ballots:
+    threading.Event().wait(0.1)
+print("limit", p.tally.ballots[0].most_lost, flush=True)
+threading.Event().wait()
+"""
+
+
+@pytest.mark.slow
+def test_a_card_of_the_side_bar_names_its_run_follows_the_theme_and_keeps_the_limit_of_a_yes(
+    start: Start, home: Path, jupyterlab: Any, tmp_path: Path
+) -> None:
+    (tmp_path / "restarts.py").write_text(RESTARTS)
+    lab = start(sys.executable, "restarts.py", **JupyterLab.variables(home))
+    lab.line("ready")
+    page = jupyterlab()
+    side = side_bar(page)
+    card = side.locator("[data-proposal]")
+    expect(card.locator(".about")).to_contain_text("critic in working", timeout=90_000)
+    expect(side.locator(".hexdag-runs li").first).to_contain_text("working")
+    side.evaluate("side => { side.style.background = '#111'; document.body.dataset.jpThemeLight = 'false' }")
+    side.locator(".wb.dark").wait_for()
+    card.get_by_label("Approve only if at most").fill("1")
+    card.get_by_role("button", name="Approve").click()
+    assert lab.line("limit") == "limit 1.0"
+
+
+@pytest.mark.slow
+def test_the_dashboards_tab_follows_a_lab_that_is_opened_again(start: Start, home: Path, jupyterlab: Any) -> None:
+    lab, _ = lab_in(start, home)
+    page = jupyterlab()
+    side_bar(page).get_by_role("button", name="Dashboard").click(timeout=60_000)
+    page.frame_locator("iframe").get_by_text("1 decision waits").wait_for(timeout=60_000)
+    lab.kill()
+    page.frame_locator("iframe").get_by_text("The connection to the server is lost").wait_for(timeout=60_000)
+    lab_in(start, home)
+    page.frame_locator("iframe").get_by_text("2 decisions wait").wait_for(timeout=90_000)
+
+
+@pytest.mark.slow
+def test_after_a_reload_no_cell_claims_to_be_up_to_date(jupyterlab: Any, tmp_path: Path) -> None:
+    setup = 'import hexdag_lab as hx\nrun = hx.Lab(pool="inline", store="memory://").live()'
+    notebook(tmp_path / "live.ipynb", setup, "@hx.node\ndef total():\n    return 552")
+    page = jupyterlab(tmp_path / "live.ipynb")
+    page.get_by_text(re.compile(r"Python 3.*\| Idle")).first.wait_for(timeout=90_000)
+    line = page.locator(".hexdag-state")
+    run_cell(page, 0)
+    for words in ("ran in", "is up to date"):
+        run_cell(page, 1)
+        expect(line).to_contain_text(words, timeout=90_000)
+    page.keyboard.press("Control+s")
+    until(lambda: "is up to date" in (tmp_path / "live.ipynb").read_text())
+    page.goto(page.url.partition("?")[0] + "?token=tok&reset")
+    expect(line).to_contain_text("no longer follows the run", timeout=90_000)
+    expect(line).not_to_contain_text("up to date")
+    page.get_by_text(re.compile(r"Python 3.*\| Idle")).first.wait_for(timeout=90_000)
+    run_cell(page, 1)
+    expect(line).to_contain_text("is up to date")

@@ -317,3 +317,45 @@ def test_in_a_notebook_keys_open_the_next_card_and_reject_it_but_none_approves(o
     page.get_by_text("Rejected by").wait_for()
     expect(page.locator(".brief")).to_be_focused()
     expect(page.locator(".jp-Cell")).to_have_count(2)  # running the cell has added one
+
+
+def test_a_call_that_arrives_after_a_decision_by_key_leaves_the_keyboard_to_the_search(lab, address, pages):
+    run = start(lab, edition("Dutch", is_long=False))
+    page = pages.open(address, **LAPTOP)
+    page.locator(".dock .tool-calls").press("a", timeout=90_000)
+    expect(page.get_by_role("region", name="Open decisions")).to_have_count(0)
+    page.locator(".picture").get_by_role("group", name="Nodes by wave").press("/")
+    run.propose(run.dag.add_node(edition("Polish", is_long=False))).wait(30)
+    button(page, "Approve").wait_for()
+    page.keyboard.type("banana")
+    expect(page.locator("input:focus")).to_have_value("banana")
+    assert [call.state for call in lab.inbox()] == ["OPEN"]
+
+
+def test_each_button_of_a_list_of_calls_names_those_that_it_decides(lab, address, pages):
+    start(lab, *map(edition, LANGUAGES))
+    calls = list(requests(lab, 3))
+    page = pages.open(address, **LAPTOP)
+    buttons = page.locator(".call-choices > button")
+    expect(buttons).to_have_text(["Approve all 3", "Reject all 3", "Ask for changes to all 3"], timeout=90_000)
+    page.get_by_role("group", name="Listed calls").get_by_role("button", name="french").click()
+    page.get_by_label("Reason").fill("Shorter, please")
+    button(page, "Ask for changes to french").click()
+    button(page, "Approve all 2").wait_for()
+    assert states(calls) == {"dutch": "OPEN", "french": "REJECTED", "german": "OPEN"}
+
+
+def test_on_the_page_decide_a_reason_is_no_shortcut_for_another_card_or_another_vote(lab, address, pages):
+    _, (first, second) = start_with_proposals(lab, 2)
+    page = pages.open(address.replace("page=Run", "page=Decide"), **LAPTOP)
+    card = page.get_by_role("article", name="Count 1")
+    card.press("r", timeout=90_000)
+    page.keyboard.press("Escape")
+    card.get_by_label("Why").press_sequentially("Fine\n")  # it no longer rejects
+    page.keyboard.type(", but")
+    first.vote(ME, "approve")
+    card.wait_for(state="detached")
+    page.keyboard.type(" a bad name")
+    expect(page.get_by_role("article", name="Count 2").get_by_label("Why")).to_have_value("")
+    button(page, "Reject").click()
+    assert (first.wait(30), second.wait(30)) == ("APPLIED", "REJECTED")

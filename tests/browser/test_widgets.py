@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import sys
 from pathlib import Path
 
 import pytest
+from playwright.sync_api import expect
 
 from tests.browser.accessibility import axe, faults, settled  # noqa: F401  # a fixture
 
@@ -12,6 +14,25 @@ from .conftest import Pages, Start, approve_button, node_of
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(240)]
 APP = Path(__file__).parents[2] / "notebooks" / "own_app.py"
+ENDLESS = """
+import threading
+import hexdag_lab as hx
+
+def endless():
+    threading.Event().wait()
+
+run = hx.Lab(pool="inline").start(hx.Dag.of(endless), run_id="r")
+print("started", flush=True)
+run.wait()
+"""
+WATCHING = """
+import panel as pn
+import hexdag_lab as hx
+from hexdag_lab import widgets
+
+run = hx.Lab(leader=False).open_run("r")
+pn.Column(widgets.Waves(run), pn.panel(run)).servable()
+"""
 WHOLE_RUN = """
 import panel as pn
 import hexdag_lab as hx
@@ -79,3 +100,20 @@ def test_a_saved_template_says_that_its_widgets_need_a_server(pages: Pages, tmp_
     page.context.set_offline(True)
     page.goto((tmp_path / "app.html").as_uri())
     page.get_by_text("needs a running server or kernel").wait_for(timeout=90_000)
+
+
+def test_an_app_says_so_when_the_program_of_its_run_has_ended(
+    start: Start, port: int, pages: Pages, tmp_path: Path
+) -> None:
+    (tmp_path / "slow.py").write_text(ENDLESS)
+    (tmp_path / "app.py").write_text(WATCHING)
+    program = start(sys.executable, "slow.py")
+    program.line("started")
+    where = ["--address=127.0.0.1", f"--port={port}", f"--allow-websocket-origin=127.0.0.1:{port}"]
+    start("panel", "serve", "app.py", *where).line("process id", 120)
+    page = pages.open(f"http://127.0.0.1:{port}/app")
+    expect(node_of(page, "endless", "running")).to_have_count(2, timeout=90_000)
+    program.kill()
+    expect(page.get_by_text("its program has ended")).to_have_count(2)
+    expect(node_of(page, "endless", "interrupted")).to_have_count(2)
+    expect(page.get_by_text("Running", exact=True)).to_have_count(0)

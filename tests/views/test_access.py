@@ -13,7 +13,6 @@ from hexdag_lab.views.web.access import (
     COOKIE,
     Access,
     hub_prefix,
-    is_local,
     logins_of,
     owners,
     passwords_of,
@@ -147,23 +146,6 @@ def test_oauth_needs_its_provider_its_key_and_its_secret(monkeypatch: pytest.Mon
     monkeypatch.setenv("PANEL_OAUTH_KEY", "k")
     monkeypatch.setenv("PANEL_OAUTH_SECRET", "s")
     assert server_options(oauth_provider="github")["oauth_provider"] == "github"
-
-
-@pytest.mark.parametrize(
-    ("peer", "host", "headers", "local"),
-    [
-        ("127.0.0.1", "localhost", (), True),
-        ("::1", "[::1]", (), True),
-        ("::ffff:127.0.0.1", "127.0.0.1", (), True),
-        ("192.0.2.7", "localhost", (), False),
-        ("127.0.0.1", "lab.example.org", (), False),
-        ("127.0.0.1", "127.0.0.1", ("X-Forwarded-For",), False),
-    ],
-)
-def test_a_request_is_local_if_no_other_host_and_no_proxy_has_sent_it(
-    peer: str, host: str, headers: tuple[str, ...], local: bool
-) -> None:
-    assert is_local(peer, host, headers) is local
 
 
 def test_tokens_go_to_those_who_can_vote_with_them() -> None:

@@ -14,9 +14,11 @@ class HexdagLabs(ExtensionApp):
     name = "hexdag_jupyterlab"
 
     def initialize_handlers(self) -> None:
-        """Add the API for the browser."""
+        """Add the API for the browser, and tell the page that it is there."""
         self.clients = Clients(self.log)
         self.handlers.extend(routes(self.clients))
+        assert self.serverapp is not None
+        self.serverapp.web_app.settings.setdefault("page_config_data", {})["hexdagSideBar"] = True
 
     async def stop_extension(self) -> None:
         """End the processes of all labs."""

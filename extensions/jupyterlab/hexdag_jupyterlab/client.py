@@ -45,6 +45,11 @@ class Client:
         # The client that a process shares sends ten requests at once, and each lab has one that waits for changes.
         self._http = AsyncHTTPClient(force_instance=True)
 
+    @property
+    def server(self) -> int:
+        """The id of the process that serves the dashboard; 0 while none does. A new one has a new address."""
+        return self._process.pid if self.address and self._process else 0
+
     async def watch(self, news: asyncio.Event) -> None:
         """Start the process, and keep `state` up to date; each change sets `news`. Runs until it is cancelled."""
         try:
@@ -182,7 +187,7 @@ class Clients:
             {
                 "id": client.lab.id, "name": client.lab.name, "where": client.lab.where, "agent": client.agent,
                 "problem": client.problem, "runs": client.state["runs"], "inbox": client.state["inbox"],
-                "expired": client.state.get("expired", []),
+                "expired": client.state.get("expired", []), "server": client.server,
             }
             for (_, viewer), (client, _) in sorted(self._clients.items(), key=lambda item: item[1][0].lab.name)
             if viewer == agent

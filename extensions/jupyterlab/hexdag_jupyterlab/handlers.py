@@ -2,7 +2,8 @@
 
 GET  hexdag-lab/state?after=TAG    labs with their runs and open proposals; waits for changes. With &known=KEY,KEY
                                    cards come without the long diffs that the browser has
-POST hexdag-lab/vote               {"lab", "proposal", "choice", "reason", "seen", "renew"}
+POST hexdag-lab/vote               {"lab", "proposal", "choice", "reason", "seen", "renew", "most_lost"}
+POST hexdag-lab/act                {"lab", "message"}: what another button of a card sends
 POST hexdag-lab/withdraw           {"lab", "proposal", "reason"}
 GET  hexdag-lab/dashboard?lab=ID   {"url"}: the dashboard, as that user
 POST hexdag-lab/invite             {"lab", "agent", "write"} -> {"change"}: see `Client.invite`
@@ -31,6 +32,7 @@ WORDS = ("proposal", "choice", "reason", "seen")
 def routes(clients: Clients) -> list[Any]:
     """The handlers, by their paths below the server's base URL."""
     handlers = {"state": _State, "vote": _Vote, "withdraw": _Withdraw, "dashboard": _Dashboard, "invite": _Invite}
+    handlers["act"] = _Act
     return [(f"/hexdag-lab/{name}", handler, {"clients": clients}) for name, handler in handlers.items()]
 
 
@@ -79,8 +81,20 @@ class _Vote(_Handler):
             body = {word: str(asked.get(word, "")) for word in WORDS}
             client = await self.clients.client(str(asked.get("lab", "")), self.agent())
             flags = {flag: asked.get(flag) is True for flag in ("renew", "in_bulk")}
-            of_call = {name: asked[name] for name in ("edits", "for_all") if asked.get(name)}
-            self.tell(await client.ask("/api/vote", {**body, **flags, **of_call}))
+            options = {name: asked[name] for name in ("edits", "for_all", "most_lost") if name in asked}
+            self.tell(await client.ask("/api/vote", {**body, **flags, **options}))
+        except ClientError as error:
+            self.refuse(error)
+
+
+class _Act(_Handler):
+    @authenticated
+    @authorized
+    async def post(self) -> None:
+        try:
+            asked = self.get_json_body() or {}
+            client = await self.clients.client(str(asked.get("lab", "")), self.agent())
+            self.tell(await client.ask("/api/act", asked.get("message", {})))
         except ClientError as error:
             self.refuse(error)
 

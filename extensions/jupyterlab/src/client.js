@@ -46,6 +46,10 @@ export class Client {
     return this.json('withdraw', { method: 'POST', body: JSON.stringify({ lab, proposal, reason }) });
   }
 
+  act(lab, message) {
+    return this.json('act', { method: 'POST', body: JSON.stringify({ lab, message }) });
+  }
+
   /** What changes in Jupyter AI's settings when an agent of the chat is invited. With `write` it is done. */
   async invite(lab, agent, write) {
     return (await this.json('invite', { method: 'POST', body: JSON.stringify({ lab, agent, write }) })).change;

@@ -20,6 +20,7 @@ import './style.css';
 const SIDEBAR = 'hexdag-lab:sidebar';
 const BADGE = 'hexdag-waiting'; // data attribute of the side bar's tab; style.css shows it as a badge
 const DASHBOARD = 'hexdag-lab:dashboard';
+const SERVER_PART = 'hexdagSideBar'; // set by the server's extension, which hexdag-lab itself does not install
 const ICON = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 24 24" width="16"><path class="jp-icon3" fill="#616161"
   fill-rule="evenodd" d="M12 1.5 21.1 6.7v10.6L12 22.5 2.9 17.3V6.7zM12 3.8 4.9 7.9v8.2l7.1 4.1 7.1-4.1V7.9zM12 6.4a2.1 2.1 0 1 1
   0 4.2 2.1 2.1 0 0 1 0-4.2zM8.4 12.9a2.1 2.1 0 1 1 0 4.2 2.1 2.1 0 0 1 0-4.2zM15.6 12.9a2.1 2.1 0 1 1 0 4.2 2.1 2.1 0 0 1 0-4.2z"
@@ -35,14 +36,15 @@ function plugin() {
     optional: [
       application.ILayoutRestorer, launcher.ILauncher, statusbar.IStatusBar, apputils.ICommandPalette
     ],
-    async activate(app, restorer, tiles, bar, palette) {
-      if (!(await hasServerPart(requester(services, coreutils)))) return;
+    activate(app, restorer, tiles, bar, palette) {
+      if (coreutils.PageConfig.getOption(SERVER_PART) !== 'true') return;
       const icon = new ui.LabIcon({ name: 'hexdag-lab:icon', svgstr: ICON });
       const client = new Client(requester(services, coreutils));
       const news = new News();
       const view = sidebar({
         vote: (...ballot) => client.vote(...ballot),
         withdraw: (...request) => client.withdraw(...request),
+        act: (...request) => client.act(...request),
         dashboard: lab => app.commands.execute(DASHBOARD, { lab }),
         invite: lab => invite(apputils, Widget, client, lab)
       }, cardStyle);
@@ -58,7 +60,7 @@ function plugin() {
         if (proposal) view.reveal(proposal);
       };
       app.commands.addCommand('hexdag-lab:review', { label: 'Show pending approvals', icon, execute: () => review() });
-      addDashboard(app, apputils, client, news, icon, restorer);
+      const reconnectTabs = addDashboard(app, apputils, client, news, icon, restorer);
       tiles?.add({ command: DASHBOARD, category: 'Other', rank: 900 });
       palette?.addItem({ command: DASHBOARD, category: 'hexdag-lab' });
       palette?.addItem({ command: 'hexdag-lab:review', category: 'hexdag-lab' });
@@ -69,6 +71,7 @@ function plugin() {
         view.update(state, error);
         if (state === null) return;
         for (const card of news.take(state)) toast(apputils, card, review);
+        reconnectTabs();
         const { running, waiting } = news;
         const { [BADGE]: _, ...others } = side.title.dataset;
         side.title.dataset = waiting ? { ...others, [BADGE]: String(waiting) } : others;
@@ -98,12 +101,6 @@ class News {
   }
 }
 
-/** The side bar needs the server's extension, which hexdag-lab itself does not install. */
-async function hasServerPart(request) {
-  const response = await request('vote', {}).catch(() => null); // it answers a GET with 405
-  return response?.status !== 404;
-}
-
 function requester(services, coreutils) {
   const settings = services.ServerConnection.makeSettings();
   const base = coreutils.URLExt.join(settings.baseUrl, 'hexdag-lab/');
@@ -112,7 +109,7 @@ function requester(services, coreutils) {
 
 function toast(apputils, card, review) {
   const actions = [{ label: 'Review', displayType: 'accent', callback: () => review(card.id) }];
-  apputils.Notification.info(card.title, { autoClose: 15000, actions });
+  apputils.Notification.info(`${card.file || card.run_label}: ${card.title}`, { autoClose: 15000, actions });
 }
 
 function statusItem(Widget, review) {
@@ -139,10 +136,11 @@ async function invite(apputils, Widget, client, lab) {
   }
 }
 
-/** Adds the command that opens a lab's dashboard in a tab. A reload of the page restores the tab. */
+/** Adds the command that opens a lab's dashboard in a tab. A reload of the page restores the tab.
+ * Returns a function that reloads the tabs whose labs have a new server, as after a restart of their kernels. */
 function addDashboard(app, apputils, client, news, icon, restorer) {
   const tracker = new apputils.WidgetTracker({ namespace: 'hexdag-lab' });
-  const labs = new WeakMap();
+  const labs = new WeakMap(), servers = new WeakMap();
   app.commands.addCommand(DASHBOARD, {
     label: ({ isPalette }) => (isPalette ? 'Open the dashboard' : 'hexdag-lab dashboard'),
     caption: 'Graph, proposals, versions, agents and workers of a lab',
@@ -174,6 +172,13 @@ function addDashboard(app, apputils, client, news, icon, restorer) {
     command: DASHBOARD,
     args: widget => ({ lab: labs.get(widget) }),
     name: widget => labs.get(widget)
+  });
+  return () => tracker.forEach(async widget => {
+    const lab = news.labs.find(found => found.id === labs.get(widget));
+    if (!lab?.server || lab.server === servers.get(widget)) return;
+    servers.set(widget, lab.server);
+    const url = await client.dashboard(lab.id).catch(() => widget.content.url);
+    if (url !== widget.content.url) widget.content.url = url;
   });
 }
 

@@ -8,6 +8,7 @@ import { CommandToolbarButton } from "@jupyterlab/ui-components";
 import { calls, mayBeJudged, type VerbName } from "./judged_code.ts";
 import { answerCells } from "./open_notebook.ts";
 import { PulledCells } from "./pulled_cells.ts";
+import { markSavedLines } from "./saved_lines.ts";
 import { restoreViews } from "./saved_views.ts";
 
 type Verb = { name: VerbName; label: string; purpose: string };
@@ -50,6 +51,7 @@ export const improvePlugin: JupyterFrontEndPlugin<void> = {
       answerCells(app, panel);
       void restoreViews(panel);
       if (files.has(panel.context)) return;
+      void markSavedLines(panel);
       const file = new PulledCells(panel.context, app.serviceManager.contents);
       files.set(panel.context, file);
       void file.follow();

@@ -12,14 +12,17 @@ import toolStyle from '!../../../hexdag_lab/views/static/review/tool_calls.css?u
 import tableStyle from '!../../../hexdag_lab/views/static/table/table.css?url';
 import markdownStyle from '!../../../hexdag_lab/views/static/text/markdown.css?url';
 import wordStyle from '!../../../hexdag_lab/views/static/text/word_diff.css?url';
+import { Host } from '../../../hexdag_lab/views/static/review/host.ts';
 import { NoticeBar, WithNotices } from '../../../hexdag_lab/views/static/review/notices.tsx';
+import { followTheme } from '../../../hexdag_lab/views/static/review/theme.ts';
 import { joined, keyOf } from '../../../hexdag_lab/views/static/review/tool_calls.tsx';
 import { el, Kept, place } from './dom.js';
 
 const SHAPES = { RUNNING: '▶', PAUSED: '⏸', SUCCEEDED: '✓', FAILED: '✕', CANCELLED: '∅' };
-const LATEST = 8; // number of runs to show for each lab
+const LATEST = 8; // number of finished runs to show for each lab
+const HOST = { namesRuns: true };
 
-/** `acts`: vote(lab, card, choice, reason), withdraw(lab, id, reason), dashboard(lab), invite(lab). `style`: the address of the cards' stylesheet. */
+/** `acts`: vote(lab, card, choice, reason), withdraw(lab, id, reason), act(lab, message), dashboard(lab), invite(lab). `style`: the address of the cards' stylesheet. */
 export function sidebar(acts, style) {
   const said = el('div.hexdag-said', { role: 'status' }, 'looking for labs …');
   const list = el('div');
@@ -38,7 +41,7 @@ export function sidebar(acts, style) {
         said.textContent = `the Jupyter server does not answer: ${error.message}; trying again`;
         return;
       }
-      said.textContent = state.labs.length ? '' : 'No lab is open here. Open one with hx.Lab() in a notebook.';
+      said.textContent = state.labs.length ? '' : 'No lab is open here. Open one with hx.Lab() in a notebook. A lab with store="memory://" can only be seen in its own cells.';
       place(list, labs.of(state.labs, lab => lab.id));
     }
   };
@@ -59,7 +62,9 @@ function labView(first, acts, style) {
       title.title = lab.where;
       problem.textContent = lab.problem ?? '';
       waiting.show([...lab.inbox, ...lab.expired.filter(card => card.may_vote)]);
-      runs.replaceChildren(...lab.runs.slice(-LATEST).reverse().map(runView));
+      const active = lab.runs.filter(run => run.open || (run.led && goesOn(run)));
+      const others = lab.runs.filter(run => !active.includes(run)).slice(-LATEST);
+      runs.replaceChildren(...[...others, ...active].reverse().map(runView));
     }
   };
 }
@@ -68,6 +73,7 @@ function labView(first, acts, style) {
 function cards(lab, acts, style) {
   const node = el('div'), root = node.attachShadow({ mode: 'open' }), box = el('div.wb');
   root.append(...[style, baseStyle, tableStyle, diffStyle, cardStyle, testStyle, toolStyle, wordStyle, markdownStyle, findingStyle, answerStyle].map(href => el('link', { rel: 'stylesheet', href })), box);
+  followTheme(node, box);
   const cast = async (...ballot) => {
     try {
       const answer = await acts.vote(lab, ...ballot);
@@ -84,24 +90,26 @@ function cards(lab, acts, style) {
   const vote = card => async message => {
     if (message.act === 'vote_all') return voteOnCalls(message);
     if (message.act === 'withdraw') return acts.withdraw(lab, card.id, message.reason).then(() => '', error => error.message);
-    if (message.act !== 'vote') return 'Open the dashboard for this.';
-    return cast(card, message.choice, message.reason);
+    if (message.act !== 'vote' || message.nodes) return acts.act(lab, message).then(done => (done.ok ? { remark: done.text } : done.text), error => error.message);
+    return cast(card, message.choice, message.reason, { most_lost: message.most_lost && Number(message.most_lost) });
   };
   return {
     node,
     card: proposal => root.querySelector(`[data-proposal="${CSS.escape(proposal)}"], [data-call="${CSS.escape(proposal)}"]`),
     show(inbox) {
-      box.classList.toggle('dark', document.body.dataset.jpThemeLight === 'false');
-      render(html`<${WithNotices}><${NoticeBar} />${joined(inbox).map(card => html`<${Card} key=${keyOf(card)} card=${{ ...card, source: card.code ?? card.source, editable: false, runs: [] }} folded acts=${vote(card)} />`)}<//>`, box);
+      render(html`<${Host.Provider} value=${HOST}><${WithNotices}><${NoticeBar} />${joined(inbox).map(card => html`<${Card} key=${keyOf(card)} card=${{ ...card, source: card.code ?? card.source }} folded acts=${vote(card)} />`)}<//><//>`, box);
     }
   };
 }
 
+const goesOn = run => run.status === 'RUNNING' || run.status === 'PAUSED';
+
 function runView(run) {
   const waits = run.open ? ` · ${run.open} open` : '';
-  const orphaned = !run.led && (run.status === 'RUNNING' || run.status === 'PAUSED') ? ' · its program has ended' : '';
-  const shape = el('span.hexdag-shape', { ariaHidden: 'true' }, SHAPES[run.status] ?? '');
+  const orphaned = !run.led && goesOn(run) ? ' · its program has ended' : '';
+  const status = orphaned && run.status === 'RUNNING' ? 'interrupted' : run.status.toLowerCase();
+  const shape = el('span.hexdag-shape', { ariaHidden: 'true' }, SHAPES[orphaned ? 'PAUSED' : run.status] ?? '');
   const done = run.status === 'FAILED' || run.status === 'CANCELLED' ? '' : `${run.done}/${run.nodes} `;
-  const text = `${run.id} v${run.version} ${done}${run.status.toLowerCase()}${run.dry_run ? ' (dry run)' : ''}${waits}${orphaned}`;
+  const text = `${run.id} v${run.version} ${done}${status}${run.dry_run ? ' (dry run)' : ''}${waits}${orphaned}`;
   return el(`li.hexdag-${run.status.toLowerCase()}`, {}, shape, ` ${text}`);
 }

@@ -148,13 +148,17 @@ def _serve(options: argparse.Namespace) -> None:
 
 def _add_newcomers(lab: Lab, names: Iterable[str]) -> None:
     """Add the named people to the open runs, because an address cannot vote without a seat."""
-    from hexdag_lab.lab.reviewers import add_to_open_runs
+    from hexdag_lab.lab.reviewers import add_to_open_runs, has_seat
 
     active = [row.id for row in lab.runs() if row.open or row.status in GOING_ON]
     runs = list(dict.fromkeys([*active, *(parent_of(study.id) for study in lab.open_studies())]))
+    latest = [row.id for row in lab.runs()[-1:]]
     for name in names:
         if added := add_to_open_runs(connection_of(lab), runs, name):
             print(f"hexdag-lab: {safe_line(name)} is added to {listed(added)}, and can vote there", file=sys.stderr)
+        elif name != lab.owner.id and not has_seat(connection_of(lab), runs or latest, name):
+            fix = f"lab.add_agent(hx.HumanAgent({name!r})) before a run starts, or start this command again during one"
+            print(f"hexdag-lab: {safe_line(name)} has joined no run, and so cannot vote; call {fix}", file=sys.stderr)
 
 
 def _print_addresses(options: argparse.Namespace, port: int, tokens: dict[str, str]) -> None:

@@ -612,6 +612,9 @@ class ShownParts(TypedDict, total=False):
     place: dict[str, str]
     nav: dict[str, Any]
     notice: str
+    sign_out: str  # the address that signs the viewer out; empty if there is none
+    is_signed_out: bool
+    saved_votes: list[str]  # the proposals on which the viewer's vote waits for a leader
     # the run
     run: dict[str, Any]
     members: list[MemberData]

@@ -65,7 +65,7 @@ class _Area:
     """
 
     names: list[str]
-    since: float
+    since: float | None
     cell: _CellOutputs
     actions: CellActions
     shown: list[Bundle] = field(default_factory=list)
@@ -184,7 +184,13 @@ class NodeDisplays:
             stop()
         self._graph.shell.events.unregister("pre_run_cell", self._cell_begins)
         with self._lock:
+            began = {area: area.since for _, area in self._areas.values()}
+            if in_kernel() and not self._is_headless():  # people go on editing, and nothing is "up to date" then
+                for area in began:
+                    area.since = None
             self._redraw(in_cell=True)
+            for area, since in began.items():  # for `take_over`
+                area.since = since
             self._stopped = True
 
     def _request(self) -> dict[str, Any]:
@@ -329,7 +335,7 @@ class NodeDisplays:
             return False
         return name not in view.dag or view.dag.nodes[name].code.own != defined.spec.code.own
 
-    def _summary(self, view: RunView, name: str, since: float) -> tuple[str, str, str]:
+    def _summary(self, view: RunView, name: str, since: float | None) -> tuple[str, str, str]:
         if self._is_pending(view, name):
             return "○", name, "is about to run"
         mark, words = state_of(view, name, since)

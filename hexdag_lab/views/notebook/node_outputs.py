@@ -52,8 +52,10 @@ class Bundle(NamedTuple):
     metadata: Mapping[str, Any] = {}
 
 
-def state_of(view: RunView, name: str, since: float) -> tuple[str, str]:
-    """Return a mark, and the words that follow a node's name. `since` is when its cell ran."""
+def state_of(view: RunView, name: str, since: float | None) -> tuple[str, str]:
+    """Return a mark, and the words that follow a node's name.
+
+    `since` is when its cell ran, or None if the cell no longer follows the run."""
     if (hold := open_holds(view.state).get(name)) is not None:
         return "⚠", why_held(hold)
     mark, words = _state_of(view, name, since)
@@ -67,7 +69,7 @@ def state_of(view: RunView, name: str, since: float) -> tuple[str, str]:
     return mark, words
 
 
-def _state_of(view: RunView, name: str, since: float) -> tuple[str, str]:
+def _state_of(view: RunView, name: str, since: float | None) -> tuple[str, str]:
     """The mark and the words for a node's state. A result from before `since` is "up to date"."""
     rec, behind = view.state.nodes.get(name), view.behind.get(name)
     if rec is None:
@@ -77,7 +79,7 @@ def _state_of(view: RunView, name: str, since: float) -> tuple[str, str]:
             return "⚠", f"is outdated: {outdated}"
         if rec.set_by:
             return "✓", f"was set by {rec.set_by}"
-        ran = rec.began >= since and not rec.reuse.origin
+        ran = since is None or (rec.began >= since and not rec.reuse.origin)
         return "✓", f"ran in {rec.seconds:.1f} s" if ran else f"is up to date (took {rec.seconds:.1f} s)"
     if rec.state is NodeState.FAILED:
         return "✗", f"failed after {rec.seconds:.1f} s" + (f" ({behind})" if behind else "")

@@ -24,7 +24,7 @@ from .run_screen import RunScreen
 from .table_requests import send_table
 from .updates import Updates, take_changes
 from .user_session import UserSession
-from .workbench import SendToPage
+from .workbench import ORPHANED, SendToPage
 
 ONLY_SHOWS = "This widget only shows the run. Use `widgets.Approvals`, `pn.panel(run)` or the dashboard to act on it."
 
@@ -34,6 +34,7 @@ class RunPart(ABC):
 
     has_graph = False
     saves_tables_of: tuple[str, ...] = ()  # "nodes" and "proposals", as far as it shows their findings
+    shows_progress = False  # it would say that nodes run, so it looks whether they have a leader
     needs_dry_run_note = False  # its own parts do not say so
 
     def __init__(self, lab: Lab, run: Run, send: SendToPage) -> None:
@@ -45,7 +46,8 @@ class RunPart(ABC):
         self._diffs: set[str] = set()  # the keys of the long diffs that the page has
         self._drawn = False  # whether the page shows a graph
         self._conversations = Conversations(lambda _: self._reopen(), "", send)
-        self.updates = Updates(self._draw, self._tell, ended=self._forget)
+        refresh = self._look_for_leader if self.shows_progress else None
+        self.updates = Updates(self._draw, self._tell, refresh, ended=self._forget, needs_run=True)
 
     @abstractmethod
     def _parts(self, screen: RunScreen) -> ShownParts:
@@ -98,6 +100,12 @@ class RunPart(ABC):
                 self._lab.open_run(run.id)
             self._screen = RunScreen(run, "", self._send, look_again=self.updates.look_again)
             self.updates.follow(run.feed, file_comparer(run))
+            if self.shows_progress:
+                self._screen.look_for_leader()
+
+    def _look_for_leader(self) -> None:
+        if self._screen is not None and self._screen.look_for_leader():
+            self._tell()
 
     def _greet(self, request: GraphRequest) -> None:
         if self.has_graph and (screen := self._screen) is not None:
@@ -115,6 +123,10 @@ class RunPart(ABC):
         parts: ShownParts = {"me": {"name": "", "cell": True}, "notice": str(self.updates.broken or "")}
         if self.needs_dry_run_note and (note := dry_run_note(screen.run.feed.state)):
             parts["me"]["warning"] = note
+        if self.shows_progress:
+            parts["is_orphaned"] = screen.is_orphaned
+        if screen.is_orphaned:
+            parts["me"]["warning"] = ORPHANED.format(screen.run.id)
         try:
             parts.update(self._parts(screen))
         except HexdagError as error:
@@ -127,6 +139,7 @@ class WavesPart(RunPart):
     """The header, the team and the graph."""
 
     has_graph = True
+    shows_progress = True
 
     def _parts(self, screen: RunScreen) -> ShownParts:
         node = self._asked.get("node", "")
@@ -136,6 +149,7 @@ class WavesPart(RunPart):
 class NodeResultPart(RunPart):
     """One node. It may be one that a later version adds."""
 
+    shows_progress = True
     needs_dry_run_note = True
 
     def _parts(self, screen: RunScreen) -> ShownParts:
@@ -165,6 +179,7 @@ class FindingsPart(RunPart):
     """The tab Findings. The run's tasks may still be to come."""
 
     saves_tables_of = ("nodes", "proposals")
+    shows_progress = True
     needs_dry_run_note = True
 
     def _parts(self, screen: RunScreen) -> ShownParts:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import bisect
 import time
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from typing import Any
 
 from hexdag_lab.core.base.errors import HexdagError
@@ -18,6 +19,8 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.core.runs.run import NodeRecord, NodeState
 from hexdag_lab.lab import Run
+from hexdag_lab.lab.lab import connection_of, lab_of
+from hexdag_lab.lab.leaderless import is_orphaned
 from hexdag_lab.runtime.publish.receipts import VersionScores
 from hexdag_lab.runtime.publish.replay_notes import replay_notes
 from hexdag_lab.runtime.publish.run_view import RunView
@@ -93,6 +96,15 @@ class RunScreen:
         self.calls = CallLists()
         self.findings = FindingsTab(viewer, look_again)
         self._has_sent_graph = False
+        self.is_orphaned = False
+
+    def look_for_leader(self) -> bool:
+        """Update `is_orphaned`, and return whether it has changed. No event tells that a leader has ended."""
+        before = self.is_orphaned
+        with suppress(HexdagError):  # a closed lab or a store that is away cannot tell
+            has_work = not self.run.feed.state.resting
+            self.is_orphaned = has_work and is_orphaned(connection_of(lab_of(self.run)), self.run.id)
+        return self.is_orphaned != before
 
     @property
     def is_large(self) -> bool:

@@ -49,6 +49,7 @@ class Updates:
 
     New proposals are told at once, before the graph is drawn, because drawing a large graph takes long. Without
     `refresh` and a run to follow, the thread ends until there is something to do: a notebook has many idle screens.
+    With `needs_run`, `refresh` is only about the run that it follows, and so keeps no thread alive.
     `ended()` is the thread's last call after `stop`."""
 
     def __init__(
@@ -58,7 +59,9 @@ class Updates:
         refresh: Work | None = None,
         *,
         ended: Work = lambda: None,
+        needs_run: bool = False,
     ) -> None:
+        self._works_alone = refresh is not None and not needs_run
         self._draw, self._tell, self._refresh, self._ended = draw, tell, refresh, ended
         self._feed: Feed | None = None
         self._work: deque[Work] = deque()
@@ -72,7 +75,7 @@ class Updates:
         self._open: tuple[str, ...] = ()
         self._thread: threading.Thread | None = None
         self._lock = threading.Lock()
-        if refresh is not None:
+        if self._works_alone:
             self._wake()
 
     def do(self, work: Work) -> None:
@@ -135,7 +138,7 @@ class Updates:
     def _idle(self) -> bool:
         """Whether there is nothing to do until somebody asks for something; then this thread ends."""
         with self._lock:
-            idle = self._refresh is None and self._feed is None and not self._work
+            idle = not self._works_alone and self._feed is None and not self._work
             if idle:
                 self._thread = None
         return idle

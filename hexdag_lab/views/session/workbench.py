@@ -17,7 +17,8 @@ from hexdag_lab.core.base.errors import HexdagError, StoreUnavailable
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.votes.signed import LIFETIME
 from hexdag_lab.lab import Lab, Run
-from hexdag_lab.lab.lab import study_ids
+from hexdag_lab.lab.lab import connection_of, study_ids
+from hexdag_lab.lab.leaderless import saved_votes
 from hexdag_lab.lab.run import file_comparer, reopener
 from hexdag_lab.lab.run_index import GOING_ON, RunRow
 from hexdag_lab.runtime.publish.run_view import RunView
@@ -53,8 +54,8 @@ FIRST_WITHIN = 1.2  #: seconds that a page waits for its first messages; then it
 PAGES = ("Decide", "Run", "Studies", "Runs", "Compare", "Agents", "Workers", "Drafts")
 REVIEW = "Review"  #: the page of one proposal, which the navigation does not list
 ORPHANED = (
-    "Run {0} has no leader, so its nodes do not run. A vote is saved, and counts if the run continues within "
-    f"{LIFETIME // 60} minutes. To continue it: hexdag-lab attach {{0}}"
+    "Run {0} has no leader, so its nodes do not run: its program has ended. A vote is saved, and counts if the run "
+    f"continues within {LIFETIME // 60} minutes. To continue it: hexdag-lab attach {{0}}"
 )
 
 AWAY = "The store does not answer: {}. This page resumes when it is back."
@@ -104,7 +105,7 @@ DECIDING = Scope(
 
 
 class Workbench:
-    """One screen. `send` gets its messages; `moved(place)` is called when it shows something else.
+    """One screen. `send` gets its messages.
 
     only   the run of a notebook's cell, whose screen shows nothing else;  warning  a notice about this screen
     """
@@ -115,7 +116,6 @@ class Workbench:
         identity: Identity | None,
         send: SendToPage,
         place: PageAddress = START,
-        moved: Callable[[PageAddress], None] = lambda _: None,
         only: Run | None = None,
         warning: str = "",
         *,
@@ -123,7 +123,7 @@ class Workbench:
     ) -> None:
         self._scope = scope
         self.user = UserSession(lab, identity)
-        self._lab, self._to_page, self._moved = lab, send, moved
+        self._lab, self._to_page = lab, send
         # not the run itself, which would stay in memory
         self._only: Callable[[], Run] | None = None if only is None else reopener(only)
         self._pages = LabPages(self.user)
@@ -145,7 +145,7 @@ class Workbench:
         self._files = LabFiles()
         if self._reads_lab and has_judge():  # the cell of a graph or a queue does not load the judge
             self._files = load_part("FilePages")(self.user)
-        self.updates = Updates(self._draw, self._tell, self._refresh if self._reads_lab else None, ended=self._forget)
+        self.updates = Updates(self._draw, self._tell, self._refresh, ended=self._forget, needs_run=not self._reads_lab)
 
     # -- messages
 
@@ -312,7 +312,6 @@ class Workbench:
             self._sides = str(one), str(two)
         self._refresh()
         self._show(place=self._place._asdict())
-        self._moved(self._place)
 
     def _run_named(self, id_: str) -> Run:
         return self._lab.open_run(id_ or self._place.run) if self._only is None else self._only()
@@ -370,6 +369,8 @@ class Workbench:
         except HexdagError as error:  # for example because its lab is closed
             notice = str(error)
         if self._only is not None:
+            if self._run.is_orphaned:
+                notice = notice or ORPHANED.format(self._run.run.id)
             broken = self.updates.broken
             self._show(notice=notice if broken is None else str(broken))
 
@@ -380,8 +381,10 @@ class Workbench:
 
     def _refresh(self) -> None:
         """Read the lab: its runs, its open decisions, and the open page."""
-        if not self._reads_lab or not self._greeted:
+        if not self._greeted:
             return None
+        if not self._reads_lab:
+            return self._look_for_leader()
         if self._only is not None:
             return self._show_file_in_cell()
         try:
@@ -392,6 +395,7 @@ class Workbench:
                 self._follow(self._run.run)
             self._choose()
             self._show(nav=self._nav())
+            self._show_saved_votes([row.id for row in self._rows if row.open and not row.led])
             self._show_page()
         except StoreUnavailable as error:
             return self._show(notice=AWAY.format(error))
@@ -399,6 +403,20 @@ class Workbench:
             return self._show(notice=str(error))
         is_orphaned = self._needs_leader()
         return self._show(notice=ORPHANED.format(self._place.run) if is_orphaned else "", is_orphaned=is_orphaned)
+
+    def _look_for_leader(self) -> None:
+        """Tell a cell or an app whether its run has lost its leader."""
+        if self._run is None:
+            return
+        if self._run.look_for_leader():
+            self._tell(self._run.run.feed.state)
+        self._show(is_orphaned=self._run.is_orphaned)
+        with suppress(HexdagError):
+            self._show_saved_votes([self._run.run.id] if self._run.is_orphaned else [])
+
+    def _show_saved_votes(self, run_ids: list[str]) -> None:
+        connection, viewer = connection_of(self._lab), self.user.viewer
+        self._show(saved_votes=[id_ for run_id in run_ids for id_ in saved_votes(connection, run_id, viewer)])
 
     def _needs_leader(self) -> bool:
         if self._run is None:

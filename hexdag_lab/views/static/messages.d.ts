@@ -846,6 +846,9 @@ export interface ShownParts {
     [k: string]: unknown;
   };
   notice?: string;
+  sign_out?: string;
+  is_signed_out?: boolean;
+  saved_votes?: string[];
   run?: {
     [k: string]: unknown;
   };

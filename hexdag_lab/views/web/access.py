@@ -16,8 +16,7 @@ import json
 import os
 import secrets
 from collections import Counter
-from collections.abc import Container, Iterable, Mapping
-from ipaddress import ip_address
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -28,7 +27,6 @@ from hexdag_lab.views.session.user_session import Identity
 
 GUEST = "guest"  #: Panel's user name for a session without a login
 COOKIE = "hexdag-lab-"  #: begins the names of the cookies that stand for tokens
-PROXY_HEADERS = ("Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Real-Ip")
 #: the credentials that an OAuth provider needs, if not both "key" and "secret"
 CREDENTIALS = {"pam": (), "auth_code": ("key",), "password": ("key",)}
 EXAMPLE = 'write names and passwords as JSON, such as {"marie": "a password"}'
@@ -54,9 +52,11 @@ class Access(NamedTuple):
             return Identity(self.logins[user], "login") if user in self.logins else None
         return None if self.open_logins else Identity(user, "login")
 
-    def cookie(self, arguments: Mapping[str, list[bytes]], user: str | None) -> str:
-        """The value of the cookie that stands for the token in an address; empty if there is no valid one."""
-        token = self._token_in(arguments)
+    def cookie(
+        self, arguments: Mapping[str, list[bytes]], user: str | None, cookies: Mapping[str, str] | None = None
+    ) -> str:
+        """The value of the cookie that stands for a session's token; empty if it has no valid one."""
+        token = self._token_in(arguments) or self._token_behind(cookies or {}, user)
         return _cookie_for(token, user) if token else ""
 
     def _token_in(self, arguments: Mapping[str, list[bytes]]) -> str:
@@ -96,25 +96,6 @@ def owners(you: str, starters: Iterable[str]) -> list[str]:
     """Choose who gets a token: you, or those who started the lab's runs if you started none and so could not vote."""
     theirs = set(starters)
     return [you] if you in theirs or not theirs else sorted(theirs)
-
-
-def is_local(peer: str, host: str, headers: Container[str]) -> bool:
-    """Whether a request comes from this machine, and not through a proxy.
-
-    Args:
-        peer: The IP address that sent it.
-        host: The host name that it asks for.
-        headers: The names of its headers.
-    """
-    return _is_loopback(peer) and _is_loopback(host) and not any(name in headers for name in PROXY_HEADERS)
-
-
-def _is_loopback(host: str) -> bool:
-    try:
-        address = ip_address(host.strip("[]"))
-    except ValueError:
-        return host == "localhost"
-    return (getattr(address, "ipv4_mapped", None) or address).is_loopback
 
 
 def passwords_of(source: str | os.PathLike[str] | Mapping[str, str]) -> dict[str, str]:

@@ -47,7 +47,7 @@ from hexdag_lab.views.model.questions import question_card
 from hexdag_lab.views.model.shown_diff import whole_diff
 from hexdag_lab.views.model.tool_calls import is_person, shown_to, step_data
 from hexdag_lab.views.session.expired import Renewals
-from hexdag_lab.views.session.user_session import check_readable
+from hexdag_lab.views.session.user_session import Identity, Success, UserSession, check_readable, outcome_of
 
 from . import metrics
 from .access import Access, basic_user
@@ -56,6 +56,7 @@ POLL_INTERVAL = 0.5  #: seconds between two checks for changes while a request w
 TIMEOUT = 20.0  #: seconds after which a waiting request is answered without changes
 RETRY_AFTER = 10  #: seconds, while the store is unavailable
 VIA = "token"
+CARD_ACTIONS = ("vote", "try", "edit", "again", "ask_again", "extend_study", "propose_revert")
 
 #: By proposal, the card of a tool call and the state that it shows. A hundred may wait, and are looked at often.
 CallCards = dict[str, tuple[RunState, dict[str, Any]]]
@@ -68,7 +69,7 @@ def routes(
     given = {"lab": lab, "tokens": tokens, "rates": defaultdict(lambda: RateLimit(MOST_REQUESTS))}
     handlers = {"/api/state": _State, "/api/vote": _Vote, "/api/answer": _Answer, "/api/test": _StartTest}
     handlers |= {"/api/cases": _Cases, "/api/retry": _Retry, "/api/rate": _Rate}
-    handlers |= {"/api/withdraw": _Withdraw}
+    handlers |= {"/api/withdraw": _Withdraw, "/api/act": _CardAction}
     logins = {**given, "access": access or Access(tokens), "passwords": passwords or {}}
     with_logins = [("/api/add", _Add, logins), ("/api/health", _Health, logins), ("/metrics", _Metrics, logins)]
     return [*((path, handler, given) for path, handler in handlers.items()), *with_logins]
@@ -165,7 +166,7 @@ class _Vote(_JsonHandler):
     async def post(self) -> None:
         """Vote on a proposal as the agent of the token. With `"renew": true`, renew an expired one and vote on it.
 
-        takes   `proposal`, `choice`, `reason`, `seen`, `renew`, `in_bulk`, `arguments`, `edits`, `for_all`
+        takes   `proposal`, `choice`, `reason`, `seen`, `renew`, `most_lost`, `in_bulk`, `arguments`, `edits`, `for_all`
         gives   `state`, `tally`"""
         try:
             asked = json.loads(self.body)
@@ -175,7 +176,7 @@ class _Vote(_JsonHandler):
                 raise TypeError("all values must be strings")
             if not isinstance(renew := asked.get("renew", False), bool):
                 raise TypeError("renew must be true or false")
-            options, edits = _options_for_call(asked)
+            options, edits = _ballot_options(asked)
             if renew and (edits or options["arguments"] or options["for_all"]):
                 raise TypeError("a call cannot be renewed")
         except (ValueError, TypeError, KeyError, AttributeError, RecursionError) as error:
@@ -183,7 +184,7 @@ class _Vote(_JsonHandler):
             return self.refuse(400, f"the ballot is not valid ({error})", fix)
         try:
             if renew:
-                self.tell(**await asyncio.to_thread(self._renew, **words))
+                self.tell(**await asyncio.to_thread(self._renew, most_lost=options["most_lost"], **words))
             else:
                 self.tell(**await asyncio.to_thread(self._cast, options=options, edits=edits, **words))
         except StoreUnavailable as error:
@@ -204,16 +205,16 @@ class _Vote(_JsonHandler):
         answer = {"state": str(after.state), "tally": str(after.tally)}
         return {**answer, "answer": str(notice)} if notice else answer
 
-    def _renew(self, proposal: str, choice: str, reason: str, seen: str) -> dict[str, Any]:
+    def _renew(self, proposal: str, choice: str, reason: str, seen: str, most_lost: float | None) -> dict[str, Any]:
         old = self.lab.proposal(proposal)
-        new = old.renew(self.agent, choice_of(choice), reason, via=VIA, seen=seen)
+        new = old.renew(self.agent, choice_of(choice), reason, via=VIA, seen=seen, most_lost=most_lost)
         if isinstance(new, Voted):
             return {"state": str(old.state), "tally": str(old.tally), "answer": str(new)}
         return {"state": str(new.state), "tally": str(new.tally)}
 
 
-def _options_for_call(asked: dict[str, Any]) -> tuple[BallotOptions, dict[str, str]]:
-    """Return the options of a ballot on a call, and its `edits`: new arguments as a person has typed them."""
+def _ballot_options(asked: dict[str, Any]) -> tuple[BallotOptions, dict[str, str]]:
+    """Return the options of a ballot, and its `edits`: a call's new arguments as a person has typed them."""
     for flag in ("in_bulk", "for_all"):
         if not isinstance(asked.get(flag, False), bool):
             raise TypeError(f"{flag} must be true or false")
@@ -225,9 +226,12 @@ def _options_for_call(asked: dict[str, Any]) -> tuple[BallotOptions, dict[str, s
         raise TypeError("edits must be an object of strings")
     if arguments and edits:
         raise TypeError("send either arguments or edits")
+    most_lost = asked.get("most_lost")
+    if most_lost is not None and type(most_lost) not in (int, float):
+        raise TypeError("most_lost must be a number of seconds")
     in_bulk = asked.get("in_bulk", False)
     for_all = asked.get("for_all", False)
-    return BallotOptions(in_bulk=in_bulk, for_all=for_all, arguments=arguments), edits
+    return BallotOptions(in_bulk=in_bulk, for_all=for_all, arguments=arguments, most_lost=most_lost), edits
 
 
 class _Withdraw(_JsonHandler):
@@ -254,6 +258,25 @@ class _Withdraw(_JsonHandler):
         proposal = self.lab.proposal(id_)
         proposal.withdraw(self.agent, reason=reason)
         return str(proposal.state)
+
+
+class _CardAction(_JsonHandler):
+    async def post(self) -> None:
+        """Press a button of a card in the side bar. Its messages may change.
+
+        takes   `act`
+        gives   `ok`, `text`"""
+        try:
+            message = json.loads(self.body)
+            if message["act"] not in CARD_ACTIONS:
+                raise ValueError(f"a card has no action {brief(message['act'])}")
+        except (ValueError, TypeError, KeyError, RecursionError) as error:
+            return self.refuse(400, f"the request is not valid ({error})", "use the dashboard for this")
+        user = UserSession(self.lab, Identity(self.agent, VIA))
+        answer = await asyncio.to_thread(outcome_of, user, None, message)
+        if answer and not isinstance(answer, Success):
+            return self.refuse(409, answer)
+        return self.tell(ok=bool(answer), text=answer)
 
 
 class _Answer(_JsonHandler):

@@ -22,23 +22,26 @@ from tornado.ioloop import IOLoop
 
 from hexdag_lab.lab import Lab
 from hexdag_lab.lab.kernel import panel_serve_arguments
-from hexdag_lab.views.component import Component, on_loop, packed
+from hexdag_lab.views.component import Component, login_visit, on_loop, packed
 from hexdag_lab.views.model.messages import ToPage
 from hexdag_lab.views.render.module import bundle_text
 from hexdag_lab.views.session.review_links import served_with
+from hexdag_lab.views.session.sign_out import SignedInScreen, Visit, has_ended, sign_out
 from hexdag_lab.views.session.updates import OpenScreen
 from hexdag_lab.views.session.user_session import Identity
 from hexdag_lab.views.session.workbench import START, PageAddress, SendToPage, Workbench
 
 from . import api
-from .access import GUEST, Access, checked_options, is_local, tokens_for
-from .sign_in import FORGET_TOKEN, cookies_of, exchange_token, passwords, request_of
+from .access import GUEST, Access, checked_options, tokens_for
+from .sign_in import FORGET_TOKEN, cookies_of, delete_cookie, exchange_token, passwords, request_of
 
 __all__ = ["TITLE", "address_of", "in_cell", "run", "serve", "session", "tokens_for"]
 
 TITLE = "hexdag_lab"
 PANEL_PORT = 5006  #: the default of `panel serve`
 SIGN_IN = "This lab is not public. Open the address with the token that its server printed, or log in."
+SIGNED_OUT = "You have signed out. To sign in again, open the address with the token that the server printed."
+SIGN_OUT = "sign_out"  #: the argument of the address that ends a token's sessions
 NO_LOGINS = "Nobody can log in, because the server cannot use its login file. The server's log says why."
 REFUSAL = BASE_TEMPLATE.environment.from_string('<!DOCTYPE html><title>{{ title }}</title><p lang="en">{{ why }}</p>')
 COLLECT_DELAY = 0.5  #: seconds; pages that close together are collected together
@@ -61,7 +64,7 @@ PAGE = BASE_TEMPLATE.environment.from_string(
 def session(lab: Lab, tokens: Mapping[str, str], logins: Mapping[str, str] | None = None) -> Any:
     """Create the workbench for the session that Panel is opening.
 
-    Without a token or a login, a visitor on this machine can only look, and one on another host sees nothing.
+    Without a token or a login, a visitor sees nothing, since other accounts of this machine can reach its port.
     A token in the address is exchanged for a cookie, and removed from the address.
     Served by itself, it fills the page. It can also be placed in a layout or a template.
 
@@ -72,18 +75,26 @@ def session(lab: Lab, tokens: Mapping[str, str], logins: Mapping[str, str] | Non
     """
     arguments, document = pn.state.session_args, pn.state.curdoc
     if document is None:  # not in a server
-        return Dashboard(lab, None, START)
+        return Dashboard(lab, None, START, Visit())
     access, user = Access(tokens, logins, bool(pn.config.oauth_provider)), pn.state.user
     identity = access.identity(arguments, user, cookies_of(document))
-    has_token = identity is not None and identity.via == "token"
-    if not has_token and (refusal := _refusal(document, user)):
+    visit = login_visit(document)
+    if cookie := access.cookie(arguments, user, cookies_of(document)):
+        visit = visit._replace(token=cookie, exit=visit.exit or f"?{SIGN_OUT}=1")
+    if SIGN_OUT in arguments:
+        sign_out(token=cookie)
+        delete_cookie(document)
+        return RefusedPane(SIGNED_OUT)
+    if has_ended(visit):
+        return RefusedPane(SIGN_IN)
+    if not cookie and (refusal := _refusal(user)):
         return RefusedPane(refusal)
     exchange_token(document, access, user)
     if isinstance(tokens, MutableMapping):
         served_with(lab, tokens)
     given = {key: values[0].decode("utf-8", "replace") for key, values in arguments.items() if values}
     place = PageAddress(**{key: given[key] for key in PageAddress._fields if key in given})
-    return Dashboard(lab, identity, place)
+    return Dashboard(lab, identity, place, visit)
 
 
 class Dashboard(Component):
@@ -92,18 +103,23 @@ class Dashboard(Component):
 
     _constants: ClassVar = {"kind": "Dashboard"}
 
-    def __init__(self, lab: Lab, identity: Identity | None, place: PageAddress) -> None:
+    def __init__(self, lab: Lab, identity: Identity | None, place: PageAddress, visit: Visit) -> None:
         self._lab, self._identity, self._place = lab, identity, place
+        self._own_visit = visit
         super().__init__(sizing_mode="stretch_width", height=760)
 
     def _open(self, send: SendToPage, *, served: bool) -> OpenScreen:
         return Workbench(self._lab, self._identity, send, self._place)
 
+    def _visit(self, document: Document) -> Visit:
+        return self._own_visit
+
     def server_doc(self, doc: Document | None = None, title: str | None = None, location: Any = True) -> Document:
         document = doc or pn.state.curdoc
         if document is None or document.session_context is None or document.roots:
             return super().server_doc(doc, title, location)
-        return _whole_page(document, self._lab, self._identity, self._place).server_doc(document, title, location)
+        page = _whole_page(document, self._lab, self._identity, self._place, self._own_visit)
+        return page.server_doc(document, title, location)
 
 
 class RefusedPane(pn.pane.Markdown):
@@ -116,16 +132,16 @@ class RefusedPane(pn.pane.Markdown):
         return document
 
 
-def _whole_page(document: Document, lab: Lab, identity: Identity | None, place: PageAddress) -> WorkbenchPane:
+def _whole_page(
+    document: Document, lab: Lab, identity: Identity | None, place: PageAddress, visit: Visit
+) -> WorkbenchPane:
     """Make a page that draws the workbench at once, and return the component that connects it later."""
-    pane, location = WorkbenchPane(sizing_mode="stretch_width", margin=0), pn.state.location
-
-    def moved(place: PageAddress) -> None:
-        if location is not None:
-            on_loop(document, partial(location.update_query, **place._asdict()))
-
-    bench = Workbench(lab, identity, partial(pane.put, document), place, moved)
-    first = json.dumps(bench.first()).replace("<", "\\u003c")
+    pane = WorkbenchPane(sizing_mode="stretch_width", margin=0)
+    bench = SignedInScreen(partial(Workbench, lab, identity, place=place), partial(pane.put, document), visit)
+    opening = bench.screen.first()
+    for message in opening["messages"]:
+        bench.add_exit(message)
+    first = json.dumps(opening).replace("<", "\\u003c")
     document.template = PAGE
     # Panel only sets `dist_url` when it renders a page. A page that reconnects after its session has expired gets a new
     # session without that, and would load its styles from Panel's CDN.
@@ -142,17 +158,12 @@ def _whole_page(document: Document, lab: Lab, identity: Identity | None, place: 
     return pane
 
 
-def _refusal(document: Document, user: str | None) -> str:
+def _refusal(user: str | None) -> str:
     """Why a visitor without a token may not see the lab; empty if the visitor may."""
     if pn.config.basic_auth and not pn.config.oauth_provider:  # `panel serve --basic-auth`, which checks nothing
         known = passwords()
         return NO_LOGINS if known is None else "" if user in known else SIGN_IN
-    if user and user != GUEST:
-        return ""
-    request = request_of(document)
-    if request is None:  # the server is warming up
-        return ""
-    return "" if is_local(request.remote_ip or "", request.host_name, request.headers) else SIGN_IN
+    return "" if user and user != GUEST else SIGN_IN
 
 
 def address_of(script: str) -> str:

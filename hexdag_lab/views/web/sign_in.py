@@ -67,6 +67,12 @@ def exchange_token(document: Document, access: Access, user: str | None) -> None
         location.param.watch(forget, "search")
 
 
+def delete_cookie(document: Document) -> None:
+    """Take the cookie of its token from a session's browser."""
+    if (request := request_of(document)) is not None:
+        _answer_with(request, f"{_cookie_header(request, '')}; Max-Age=0")
+
+
 def _without_token(search: str) -> str:
     pairs = search.removeprefix("?").split("&")
     query = "&".join(pair for pair in pairs if unquote_plus(pair.partition("=")[0]) != "token")

@@ -13,6 +13,7 @@ const SEARCH_AFTER = 250; // milliseconds after the last key until the server se
 export type GraphBench = {
   say: (message: ToServer) => void;
   go: (change: Omit<GoMessage, "t">) => void;
+  isInterrupted?: boolean;
   graph?: ((message: ToPage) => void)[];
   groupName?: string;
   find?: (text: string) => void;
@@ -36,6 +37,7 @@ export function Graph(props: Props) {
   const { bench, node, proposal = "", onProposal, onClashes, fits, groups = true, isDeferred = false } = props;
   const [clashing, setClashing] = useState("");
   const scene = useScene(bench, clashing, isDeferred);
+  useEffect(() => scene?.setInterrupted(Boolean(bench.isInterrupted)), [scene, bench.isInterrupted]);
   const [query, setQuery] = useState<string>();
   const searching = useRef<ReturnType<typeof setTimeout>>();
   const showProposal = (id: string) => scene?.picture.clashes.some((head) => head.proposal === id) && setClashing(id);

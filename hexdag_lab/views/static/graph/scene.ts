@@ -27,6 +27,7 @@ export class Scene {
   private readonly calls = new Map<number, string[]>();
   private readonly tallies = new Map<Group, Map<Shape, number>>();
   private staleCounts = new Map<Box | Chip, number>();
+  private isInterrupted = false;
   private held = new Map<string, string>();
   private stages = new Map<string, string[]>();
 
@@ -56,7 +57,22 @@ export class Scene {
   isInRun = (node: number) => this.numbers.get(this.name(node)) === node;
 
   shape(node: number): Shape {
-    return this.mark(node).shape ?? STATES[this.codes[node] ?? -1] ?? "plain";
+    return this.mark(node).shape ?? this.state(node) ?? "plain";
+  }
+
+  private state(node: number): Shape | undefined {
+    const state = STATES[this.codes[node] ?? -1];
+    return state === "running" && this.isInterrupted ? "interrupted" : state;
+  }
+
+  /** Without a leader, the journal still has the nodes that were running. */
+  setInterrupted(isInterrupted: boolean): void {
+    if (isInterrupted === this.isInterrupted) return;
+    const nodes = [...this.codes.keys()].filter((node) => STATES[this.codes[node] ?? -1] === "running");
+    for (const node of nodes) this.tally(node, -1);
+    this.isInterrupted = isInterrupted;
+    for (const node of nodes) this.tally(node, 1);
+    this.touch(nodes);
   }
 
   /** Returns how many nodes of a group have each shape, the most urgent first. */
@@ -87,7 +103,7 @@ export class Scene {
   words(node: number): string {
     const mark = [this.mark(node).word, this.letters.has(node) && `by ${this.letters.get(node)}`];
     const [wave] = this.picture.waves[this.column(node)] ?? [];
-    const state = [STATES[this.codes[node] ?? -1], this.labels.get(node), ...this.facts(node)];
+    const state = [this.state(node), this.labels.get(node), ...this.facts(node)];
     const words = [...state, mark.filter(Boolean).join(" "), wave ? `wave ${wave}` : "new wave"];
     return `${this.title(node)}: ${words.filter(Boolean).join(", ")}`;
   }

@@ -50,7 +50,9 @@ export function CaseButtons({ of, state, acts }: { of: OpenedCase; state: string
           Retry on the newest version
         </button>
       )}
-      {!hasEnded && <Twice label="Cancel this case" again="Cancel it for good?" act={() => steer("cancel")} />}
+      {!hasEnded && (
+        <Twice key={of.key} label="Cancel this case" again="Cancel it for good?" act={() => steer("cancel")} />
+      )}
       <Said text={said} />
     </div>
   );

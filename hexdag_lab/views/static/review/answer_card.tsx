@@ -15,6 +15,7 @@ import { Answer, Approve, AskForChanges, type Deciding, isDecided, mayVote, Reje
 import { Lines } from "./diff.tsx";
 import { Letter, Notes, outcomeOf, Vote, Waits } from "./facts.tsx";
 import { useSeen } from "./hooks.ts";
+import { Host } from "./host.ts";
 import { sectionsOf } from "./patch.ts";
 import { Sharing } from "./sharing.tsx";
 import { Conversations } from "./tool_calls.tsx";
@@ -33,6 +34,7 @@ export function AnswerCard({ card, answer, deciding, open, children }: FormProps
   const hasSeenEnd = useSeen(end);
   const { finding } = card;
   const isOpen = !isDecided(card);
+  const { namesRuns } = useContext(Host);
   const alertTexts = card.alerts.flatMap(({ headline, details }) => [headline, ...details]);
   return (
     <article
@@ -48,6 +50,7 @@ export function AnswerCard({ card, answer, deciding, open, children }: FormProps
         </h3>
         <p class="dim">
           {answer.place}, by <b>{answer.agent}</b> · <code>{answer.node}</code>
+          {namesRuns && [" in ", <b>{card.run_label}</b>]}
           {isOpen && finding?.cost && ` · ${finding.cost} so far`}
           {open && [" · ", <Link act={open}>Review</Link>]}
         </p>

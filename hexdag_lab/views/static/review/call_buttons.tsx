@@ -4,7 +4,7 @@ import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { DoVoteAll, ToolCallRow, ToolCallsData } from "../messages.d.ts";
 import type { Acts } from "../pages/actions.d.ts";
-import { isLong, type RowSet } from "./call_rows.tsx";
+import { isLong, nameOf, type RowSet } from "./call_rows.tsx";
 import { Link, Said } from "./controls.tsx";
 import { useSize } from "./hooks.ts";
 import { useDecision } from "./notices.tsx";
@@ -20,8 +20,10 @@ type Props = {
   isInner?: boolean;
   /** Repeats the chosen calls, which may be out of sight. */
   reminder?: string;
-  /** Follows "Approve" and "Reject" if they decide a whole list: "all 6". */
+  /** Follows the verb of each button if they decide a whole list: "all 6". */
   scope?: string;
+  /** The call of that list which the viewer has picked to read. A request for changes is about this one. */
+  picked?: ToolCallRow | undefined;
   /** Whether the calls have just taken the place of others. */
   isReplaced?: boolean;
   onVoted?: () => void;
@@ -47,7 +49,7 @@ function useIsNew(rows: ToolCallRow[]): boolean {
 }
 
 export function CallButtons(props: Props) {
-  const { chosen, ticked, unfolded, offersDone, acts, isInner = false, reminder, scope, children } = props;
+  const { chosen, ticked, unfolded, offersDone, acts, isInner = false, reminder, scope, picked, children } = props;
   const [reason, setReason] = useState("");
   const { said, failed, say, busy, send } = useDecision(acts, reason && `Your reason was not sent: ${reason}`);
   const footer = useRef<HTMLElement>(null);
@@ -57,26 +59,26 @@ export function CallButtons(props: Props) {
   const withMessages = chosen.filter((row) => row.group?.count);
   const isNew = useIsNew(ticked ? [] : withMessages); // a tick does not carry over
   const messages = withMessages.reduce((sum, row) => sum + (row.group?.count ?? 0), 0);
-  const vote = async (choice: Choice) => {
+  const vote = async (choice: Choice, rows: ToolCallRow[]) => {
     if (choice === "request_changes" && !reason.trim()) return say("Say in the text field what should change.");
-    if (await send({ act: "vote_all", proposals: ballotsOn(chosen), choice, reason })) return undefined;
-    ticked?.set(chosen, false);
+    if (await send({ act: "vote_all", proposals: ballotsOn(rows), choice, reason })) return undefined;
+    ticked?.set(rows, false);
     props.onVoted?.();
     return setReason("");
   };
-  const button = (choice: Choice, label: string, isPossible = true) => (
+  const button = (choice: Choice, label: string, isPossible = true, rows = chosen) => (
     <button
       type="button"
       class={choice === "approve" && !offersDone ? "primary" : ""}
       data-act={isInner ? undefined : choice}
       disabled={busy || !chosen.length || !isPossible || props.isReplaced}
-      onClick={onFirstClick(() => vote(choice))}
+      onClick={onFirstClick(() => vote(choice, rows))}
     >
       {label}
     </button>
   );
-  const selected = chosen.length ? `${chosen.length} selected` : "selected";
-  const withScope = (verb: string) => (scope ? `${verb} ${scope}` : verb);
+  const target = ticked && chosen.length ? `${chosen.length} selected` : scope;
+  const withTarget = (verb: string, joint = " ") => (target ? `${verb}${joint}${target}` : verb);
   const advised = chosen.filter((row) => row.advice).length;
   const areRepeats = chosen.every((row) => row.is_repeat);
   return (
@@ -107,9 +109,11 @@ export function CallButtons(props: Props) {
       />
       <div class="call-choices">
         {offersDone && button(WAS_DONE, "It was done", areRepeats)}
-        {button("approve", ticked ? `Approve ${selected}` : withScope("Approve"), !unread.length && !isNew)}
-        {button("reject", withScope("Reject"))}
-        {button("request_changes", "Ask for changes")}
+        {button("approve", ticked && !target ? "Approve selected" : withTarget("Approve"), !unread.length && !isNew)}
+        {button("reject", withTarget("Reject"))}
+        {picked
+          ? button("request_changes", `Ask for changes to ${nameOf(picked)}`, true, [picked])
+          : button("request_changes", withTarget("Ask for changes", " to "))}
       </div>
       {reminder && (
         <p class="reminder">

@@ -40,6 +40,8 @@ export function useCallList(waiting: ToolCallRow[]) {
   return {
     rows,
     picked: pickedRow ? [pickedRow] : [],
+    /** Whether the viewer has picked a call. Until then, the first one is shown. */
+    hasPicked: Boolean(picked),
     /** The call that gets an answer of its own. If a colleague decides it, the buttons do not turn to all. */
     alone,
     isReplaced: settled !== state.replacements,

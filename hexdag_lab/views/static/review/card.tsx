@@ -1,7 +1,7 @@
 // The card of a proposal: what would be done, why, what it costs and loses, and the buttons that decide.
 // The dashboard, widgets, cells and JupyterLab's side bar use the same one.
 
-import { useRef, useState } from "preact/hooks";
+import { useContext, useRef, useState } from "preact/hooks";
 import { ChangeGraph } from "../graph/graph.tsx";
 import type { CardData } from "../messages.d.ts";
 import type { Acts } from "../pages/actions.d.ts";
@@ -17,6 +17,7 @@ import { Terms } from "./evidence.tsx";
 import { Action, Advice, Change, Checks, Facts, Letter, Lost, Notes } from "./facts.tsx";
 import { Objective, outcomeOf, Scores, Since, Vote, Votes, Waits } from "./facts.tsx";
 import { useSeen } from "./hooks.ts";
+import { Host } from "./host.ts";
 import { DecidedCall, ToolCalls } from "./tool_calls.tsx";
 import { VoteBar } from "./vote_bar.tsx";
 
@@ -67,11 +68,13 @@ function Whole({ card, acts, deciding, open }: FormProps) {
   const end = useRef<HTMLDivElement>(null);
   const hasSeenEnd = useSeen(end, card.routine || !(card.source?.length || card.steps?.length));
   const readOn = () => end.current?.scrollIntoView({ block: "center" });
+  const { namesRuns } = useContext(Host);
   return (
     <article ref={frame} {...named(card)}>
       <h3>{card.heading}</h3>
       <p class="dim about">
-        <Letter card={card} /> {card.by} · {ago(card.at)}
+        <Letter card={card} /> {card.by}
+        {namesRuns && [" in ", <b>{card.file || card.run_label}</b>]} · {ago(card.at)}
         {card.summary && ` · ${summaryOf(card, deciding)}`}
         {countdown(card) && [" · ", <b class="warn">{countdown(card)}</b>]}
         {card.renewable && " · expired"}

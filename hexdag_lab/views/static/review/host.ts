@@ -4,6 +4,8 @@ import { type ComponentChildren, createContext } from "preact";
 import type { CellPlace } from "../study/notebook.d.ts";
 
 type Overrides = {
+  /** Whether the cards of several runs stand together, so that each has to name its own. */
+  namesRuns?: boolean;
   /** The label of the button that approves. */
   approve?: string;
   /** Stands in the place of the outcome and the command to pull, once the proposal is applied. */

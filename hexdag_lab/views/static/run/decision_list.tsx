@@ -65,7 +65,8 @@ export function useDecisionList(waiting: Decision[], growsDown = false) {
     // The list is about to go, and the focus would fall to the page's body.
     if (wantsFocus && !waiting.length)
       focusOn(frame.current?.closest(".run, .page"), "[role=tab][aria-selected=true], h2[tabindex]");
-    Object.assign(state, { openKey: key, listed: waiting, isOver: false, hasActed: false, wantsFocus });
+    Object.assign(state, { openKey: key, listed: waiting, isOver: false, hasActed: false });
+    state.wantsFocus = wantsFocus && waiting.length > 0; // a card that comes later must not take the keyboard
     redraw(undefined);
   };
   return { frame, state, waiting, find, open, ...place, redraw: () => redraw(undefined) };
@@ -135,10 +136,8 @@ export function DecisionList({ list, acts, isFolded, hasKeys, onOpen, outcomeOf 
   }, [isOver, waiting.length > 0]);
   useLayoutEffect(() => list.release, []);
   useLayoutEffect(() => {
-    const card = frame.current?.querySelector<HTMLElement>(OPEN_CARD);
-    if (!card || !state.wantsFocus) return;
+    if (state.wantsFocus) focusOn(frame.current, OPEN_CARD);
     state.wantsFocus = false;
-    card.focus({ preventScroll: true });
   });
   const onPointerLeave = ({ pointerType }: PointerEvent) => {
     if (pointerType === "touch") return;

@@ -2,11 +2,17 @@
 // What the user does until the page is connected waits here, and then goes to the server.
 
 import { watchConnection } from "./connection.ts";
+import { followHistory } from "./history.ts";
 import { render, say } from "./workbench.js";
 
 const { key, messages } = JSON.parse(document.getElementById("first").textContent);
 let connection = null, hear = () => {}, connected = () => {}, waiting = [];
-const receive = (message) => hear(message.json ? JSON.parse(message.json) : message); // see views/component.py
+const addresses = followHistory((message) => (connection ? say(connection, message) : waiting.push(message)));
+const receive = (packed) => {
+  const message = packed.json ? JSON.parse(packed.json) : packed; // see views/component.py
+  hear(message);
+  addresses.heard(message);
+};
 
 render({
   el: document.body.appendChild(document.createElement("div")),
@@ -15,6 +21,7 @@ render({
     on: (kind, fn) => { if (kind === "msg:custom") hear = fn; else if (kind === "connection") connected = fn; },
     off: () => {},
     send(message) {
+      addresses.said(message);
       if (connection) return say(connection, message);
       const answers = { hello: messages.filter((each) => each.t === "show"), graph: messages.filter((each) => each.t !== "show") }[message.t];
       const isPlain = !message.proposal && !message.as_svg; // the first messages answer nothing else

@@ -1,20 +1,42 @@
 // What a screen shows once nothing works on its subject any more: its last state, without the claim that it runs.
 
-import type { CellWavesData, ShownParts } from "../messages.d.ts";
+import type { CardData, CellWavesData, ShownParts } from "../messages.d.ts";
 
 export const INTERRUPTED = "Interrupted";
+const SAVED = "Your vote is saved";
 
 /** `isGone`: the kernel behind this screen has stopped, so all that it has sent is of the past. */
 export function asItStands(parts: ShownParts, isGone: boolean): ShownParts {
-  const shown = { ...parts };
-  const { run, study_cell: cell, file_waves: file } = parts;
+  const shown = withSavedVotes(parts);
+  const { run, node, study_cell: cell, file_waves: file } = shown;
   if (run?.["status"] === "RUNNING" && !run["resting"] && (isGone || parts.is_orphaned)) {
     const word = run["word"] === "Running" ? INTERRUPTED : run["word"];
     shown.run = { ...run, word, status: "PAUSED", running: 0, left: null, starting: false };
   }
+  if (node?.["state"] === "RUNNING" && (isGone || parts.is_orphaned)) shown.node = { ...node, state: "INTERRUPTED" };
   if (!isGone) return shown;
   if (cell?.step) shown.study_cell = { ...cell, step: "", ...(cell.waves && { waves: halted(cell.waves) }) };
   if (file?.is_running) shown.file_waves = { ...file, state: INTERRUPTED, cells: halted(file.cells) };
+  return shown;
+}
+
+/** A vote that waits for a leader is not in the journal yet, so the cards do not have it. */
+function withSavedVotes(parts: ShownParts): ShownParts {
+  const { saved_votes: saved = [], run, questions = [], decide, review } = parts;
+  const shown = { ...parts };
+  if (!saved.length) return shown;
+  const marked = (card: CardData): CardData => {
+    const rows = card.calls?.rows.map((row) => (saved.includes(row.id) ? { ...row, status: SAVED } : row));
+    const calls = card.calls && rows && { calls: { ...card.calls, rows } };
+    const isSaved = (rows ?? [card]).every(({ id }) => saved.includes(id));
+    return { ...card, ...calls, ...(isSaved && { waits: SAVED, needs_you: false, is_due: false, has_voted: true }) };
+  };
+  const decisions = (parts.decisions as CardData[] | undefined)?.map(marked);
+  if (decisions) shown.decisions = decisions;
+  if (decide) shown.decide = { ...decide, cards: (decide["cards"] as CardData[]).map(marked) };
+  if (review?.card) shown.review = { ...review, card: marked(review.card) };
+  const isDue = questions.length > 0 || decisions?.some((card) => card.needs_you && card.is_due);
+  if (String(run?.["word"]).endsWith(" for you") && !isDue) shown.run = { ...run, word: SAVED };
   return shown;
 }
 

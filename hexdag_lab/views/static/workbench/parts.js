@@ -6,10 +6,10 @@ import { now } from "./format.js";
 
 export const STATE_WORDS = {
   WAITING: "Waiting", READY: "Ready", RUNNING: "Running", SUSPENDED: "Suspended", SUCCEEDED: "Succeeded", FAILED: "Failed",
-  CANCELLED: "Cancelled", SKIPPED: "Skipped", BLOCKED: "Blocked",
+  CANCELLED: "Cancelled", SKIPPED: "Skipped", BLOCKED: "Blocked", INTERRUPTED: "Interrupted",
 };
 export const STATE_SIGNS = {
-  WAITING: "○", READY: "◌", RUNNING: "▶", SUSPENDED: "‖", SUCCEEDED: "✓", FAILED: "✕", CANCELLED: "–", SKIPPED: "»", BLOCKED: "■",
+  WAITING: "○", READY: "◌", RUNNING: "▶", SUSPENDED: "‖", SUCCEEDED: "✓", FAILED: "✕", CANCELLED: "–", SKIPPED: "»", BLOCKED: "■", INTERRUPTED: "‖",
 };
 
 // Shows a part again once a second, while `on`.

@@ -144,11 +144,14 @@ function App({ bench, View }) {
 
 function Pages({ bench, View }) {
   const parts = asItStands(bench.parts, Boolean(bench.gone)), { me, place, nav, notice } = parts;
+  if (parts.is_signed_out) return html`<p class="empty" role="status">You have signed out. <a href="">Sign in again</a></p>`;
+  bench.isInterrupted = Boolean(bench.gone || parts.is_orphaned) && !parts.run?.past;
+  const signOut = parts.sign_out && html` <a class="sign-out" href=${parts.sign_out}>Sign out</a>`;
   if (!me || (!me.cell && !place)) return html`<${Unanswered} isRun=${!View} isEmbedded=${bench.box.classList.contains("embedded")} />`;
   bench.box.classList.add(me.cell ? "single" : "pages");
   const acts = (message) => bench.acts(message), go = (change) => bench.go(change), told = bench.gone || bench.lost || notice || me.warning;
   const note = html`${told && html`<p class="notice" role="alert">${told}</p>`}<${NoticeBar} />`;
-  if (me.cell) return html`${note}<${View ?? RunOrFile} bench=${bench} parts=${parts} />`;
+  if (me.cell) return html`${note}<${View ?? RunOrFile} bench=${bench} parts=${parts} />${signOut && me.name && html`<p class="dim signed-in">Signed in as ${me.name} ·${signOut}</p>`}`;
   const pages = PAGES.filter((page) => !OPTIONAL.includes(page) || nav?.[page.toLowerCase()] || place.page === page);
   const data = parts[place.page.toLowerCase()], loading = html`<main class="page"><${Empty}>Loading …<//></main>`;
   const history = parts.file_history, hasVersions = history?.file === place.file && history?.versions.length > 1;
@@ -163,16 +166,20 @@ function Pages({ bench, View }) {
   return html`<nav aria-label="Pages" hidden=${Boolean(me.pages)}>${pages.map((page) => html`<button type="button" key=${page} aria-current=${(place.page === "Review" ? "Decide" : place.page) === page ? "page" : undefined}
       aria-label=${page === "Decide" && nav?.waiting > 0 ? `${page}, ${nav.waiting} waiting` : page} onClick=${() => go({ page })}>
       <${Icon} name=${page} size=${20} />${page}${page === "Decide" && nav?.waiting > 0 && html`<b class="badge">${nav.waiting}</b>`}</button>`)}
-      <small class="dim" title=${`Saved data survives ${me.survives}.`}>${me.who}</small></nav>
-    <div class="shown">${note}${me.pages && html`<p class="dim signed-in">${me.who}</p>`}${place.page === "Run" ? html`<${RunOrFile} bench=${bench} parts=${parts} />` : place.page === "Compare" && hasVersions ? html`<${CompareFile} key=${place.file} of=${history} bench=${bench} ours=${place.run && data?.one && compareOurs()} />` : data?.none === true ? html`<main class="page"><h2>${place.page}</h2>${place.file ? html`<${Empty}>${WITHOUT_RUN[place.page]}<//>` : html`<${NoRuns} />`}</main>` : data ? shown[place.page]() : loading}</div>`;
+      <small class="dim" title=${`Saved data survives ${me.survives}.`}>${me.who}${signOut}</small></nav>
+    <div class="shown">${note}${me.pages && html`<p class="dim signed-in">${me.who}${signOut && " ·"}${signOut}</p>`}${place.page === "Run" ? html`<${RunOrFile} bench=${bench} parts=${parts} />` : place.page === "Compare" && hasVersions ? html`<${CompareFile} key=${place.file} of=${history} bench=${bench} ours=${place.run && data?.one && compareOurs()} />` : data?.none === true ? html`<main class="page"><h2>${place.page}</h2>${place.file ? html`<${Empty}>${WITHOUT_RUN[place.page]}<//>` : html`<${NoRuns} />`}</main>` : data ? shown[place.page]() : loading}</div>`;
 }
 
 // -- keys: each presses a button that is there, so they allow nothing else
 
 const CHOICES = { a: "approve", r: "reject", c: "request_changes", Enter: "open" };
+const FIELDS = "input:not([type=checkbox]), textarea";
 
 function pressed(event, root, bench) {
   const at = root.activeElement;
+  // A field goes with its card when a colleague decides that. The rest of the sentence must not vote on another card.
+  if (at || ["Tab", "Escape"].includes(event.key)) bench.isTyping = at?.matches(FIELDS) && !["Enter", "Escape"].includes(event.key);
+  else if (bench.isTyping) return;
   // In a notebook, "a" adds a cell, and is pressed from habit. There and in an app, no single key votes.
   const mayVote = bench.parts.me?.keys;
   if (!mayVote && !at?.closest(".decision-list .card")) return;
@@ -189,9 +196,11 @@ function pressed(event, root, bench) {
   }
   const button = card.querySelector(`[data-act=${choice}]`) ?? (card.matches(".brief") && card.querySelector("[data-act=open]") || null), reason = card.querySelector(`:scope:has([data-act=${choice}]) input.reason`);
   if (!mayVote && !reason && button?.dataset.act !== "open") return;
-  if (event.key === "a" && (!scrolledThrough(card, root) || (event.repeat && card.matches(".tool-calls")))) return; // a held key would approve the next call too
+  if (event.key === "a" && (!scrolledThrough(card, root) || event.repeat)) return; // a held key would approve the next one too
   if (event.key === "a" || event.key === "Enter" || !reason) return void button?.click();
   reason.focus();
+  const { placeholder } = reason;
+  reason.onblur = () => Object.assign(reason, { placeholder, onkeydown: null, onblur: null }); // a later reason may be for a yes
   reason.placeholder = choice === "reject" ? "reason (Enter rejects)" : "what should change? (Enter sends it)";
   reason.onkeydown = (typed) => {
     if (typed.key === "Escape") reason.blur();
@@ -213,6 +222,8 @@ export function render({ model, el, View = /** @type {unknown} */ (undefined) })
   const keys = (event) => pressed(event, root, bench);
   const keyboard = model.get("cell") ? el : document; // keys that are typed elsewhere on a user's page are not ours
   keyboard.addEventListener("keydown", keys);
+  box.addEventListener("focusin", ({ target }) => { bench.isTyping = target.matches(FIELDS); });
+  box.addEventListener("pointerdown", () => { bench.isTyping = false; });
   // ipywidgets tells a view that its connection to the kernel has changed; it has one when it is drawn.
   const disconnected = () => {
     const run = bench.parts.run?.run;
