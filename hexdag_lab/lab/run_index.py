@@ -102,9 +102,13 @@ def _is_led_by(holder: str | None, summary: Mapping[str, Any]) -> bool:
 async def run_rows(store: Store, here: set[str] | None, *, studies: bool = False) -> list[RunRow]:
     """All runs, the latest last. `here`: the active runs of this process; None if it does not lead. `studies`: include
     the unlisted runs of studies."""
+    return await run_rows_of(store, here, await run_ids(store, studies=studies))
+
+
+async def run_rows_of(store: Store, here: set[str] | None, ids: list[str]) -> list[RunRow]:
+    """The rows of some runs. `here` is as in `run_rows`."""
     holder = await store.holder(store_schema.LEADER)
     rows = []
-    ids = await run_ids(store, studies=studies)
     summaries = await values_of(store, [store_schema.summary(id_) for id_ in ids])
     for id_, found in zip(ids, summaries, strict=True):
         if found is not None:
