@@ -209,7 +209,8 @@ class LiveGraph(FollowingRun):
         self._asked: tuple[str, frozenset[str]] | None = None  # an open proposal, and the nodes that it refreshes
         self._expired: dict[str, int] = {}  # the results that read the clock, and whose cells have run since
         self.held_code: dict[str, NodeSpec] = {}
-        self._agreed: dict[str, NodeSpec] = {}
+        self._agreed: dict[str, NodeSpec] = {}  # the nodes that have been what their cells define, ever since
+        self._agreed_until = 0  # this version
         self._settled = settled_questions.SettledQuestions()
         old = live_graph_of(connection, run_id)
         self.defined: dict[str, definitions.DefinedNode] = old.defined if old else {}
@@ -508,6 +509,7 @@ class LiveGraph(FollowingRun):
         if self._asked is not None and state.proposals[self._asked[0]].terminal:
             self._wanted -= self._asked[1]
             self._asked = None
+        self._forget_replaced_nodes(state)
         settled = self._settled.names(state, self.questions)
         nodes = {name: state.dag.nodes[name] for name in sorted(dict(state.nodes.items()).keys() - settled)}
         defined = {name: node for name, node in self.defined.items() if name not in settled}
@@ -517,7 +519,7 @@ class LiveGraph(FollowingRun):
         )
         if self._inputs is not None:
             self._inputs.forget_pruned(state.inputs, self._connection.shipping.renew)
-        inputs = state.inputs if self._inputs is None else self._inputs.update(self.shell.user_ns)
+        inputs = state.inputs if self._inputs is None else self._inputs.for_run(state, self.shell.user_ns)
         reverted = {name for name, node in questions.items() if asked_questions.has_lost_inputs(state, node)}
         origins = {name: node.origin[0] for name, node in defined.items() if name not in reverted}
         specs = [_as_given(state.dag, self.defined[name]) for name in origins]
@@ -539,6 +541,8 @@ class LiveGraph(FollowingRun):
         behind = others.behind | {name: node.problem for name, node in defined.items() if node.problem}
         behind |= {name: f"nothing fills its parameter {param!r}" for name, param in found.waiting.items()}
         behind |= {name: _OTHER_DATA for name in reverted if name in state.dag}
+        if self._inputs is not None:
+            behind |= self._inputs.readers_of_reverted(state)
         problem = "\n".join(f"{name} stays as it is: {node.problem}" for name, node in defined.items() if node.problem)
         held = dict[str, str]()
         seconds = 0.0
@@ -576,6 +580,12 @@ class LiveGraph(FollowingRun):
             asked,
             others.reloadable,
         )
+
+    def _forget_replaced_nodes(self, state: RunState) -> None:
+        """A revert brings back the very node that a cell once agreed with. That cell's difference is then no edit."""
+        for version in state.versions[self._agreed_until :]:
+            self._agreed = {name: spec for name, spec in self._agreed.items() if version.dag.nodes.get(name) is spec}
+        self._agreed_until = state.version
 
     def _merged(self, past: history.Divergence, cell: NodeSpec) -> NodeSpec | None:
         """Return the node for a cell that differs from the graph.

@@ -13,6 +13,8 @@ from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.code.identity.vendored import WalkWithoutVendored
 from hexdag_lab.core.dag.code.references import reachable
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.inputs import taken
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.pickling.settings.library_globals import is_vendored
 from hexdag_lab.serialization import values
@@ -35,6 +37,8 @@ class LiveInputs:
         self.changed: set[str] = set()
         self._seen = {composed(name): (value, value_digest(value)) for name, value in given.items()}
         self._running, self._words = set[str](), set[str]()  # of the running cell; of all cells since the last update
+        self._offered: dict[str, tuple[str, int]] = {}  # each input's digest, and the run's version when it got that
+        self._reverted: set[str] = set()
 
     def cell_begins(self, text: str) -> None:
         """Note the names that a cell uses."""
@@ -63,6 +67,32 @@ class LiveInputs:
         self.changed |= {name for name in {*kept, *self.kept} if kept.get(name) != self.kept.get(name)}
         self.kept, self._seen, self._words = FrozenDict(kept), seen, set(self._running)
         return self.kept
+
+    def for_run(self, state: RunState, namespace: dict[str, Any]) -> dict[str, ValueRef]:
+        """Do `update`, and return the inputs that a run should have. A revert holds until the value changes."""
+        inputs = dict(self.update(namespace))
+        self._reverted = {name for name in inputs if self._is_reverted(state, name)}
+        for name in self._reverted:
+            del inputs[name]
+        return inputs | {name: state.inputs[name] for name in self._reverted if name in state.inputs}
+
+    def _is_reverted(self, state: RunState, name: str) -> bool:
+        """Whether the run has had an input's present value since it was given, and has another one now."""
+        wanted = self.kept[name].sha256
+        if name not in self._offered or self._offered[name][0] != wanted:
+            self._offered[name] = wanted, state.version
+        versions = state.versions[self._offered[name][1] - 1 :]
+        has_value = (name in each.inputs and each.inputs[name].sha256 == wanted for each in reversed(versions))
+        return not next(has_value) and any(has_value)
+
+    def readers_of_reverted(self, state: RunState) -> dict[str, str]:
+        """Return the nodes that take another value than the notebook has given, with the reason for each."""
+        return {
+            node: f"the run has gone back to an earlier {name}; run the cell of lab.live to give it yours again"
+            for name in sorted(self._reverted)
+            for node, entry in state.dag.entries.items()
+            if name in taken(entry, state.inputs)
+        }
 
     def _stored(self, name: str, value: Any) -> ValueRef:
         try:

@@ -2,6 +2,9 @@
 
 import pytest
 
+from hexdag_lab.lab.lab import connection_of
+from hexdag_lab.lab.notebook import live_graph
+
 DOUBLE = "def double(x):\n    return 2 * x"
 FEATURES = "@hx.node\ndef features(scale=1):\n    return [double(scale), OFFSET]"
 TEXT = "def features(scale=1):\\n    return [double(scale), 7]\\n"
@@ -178,3 +181,28 @@ def test_an_approved_edge_survives_an_edit_of_its_node_while_the_function_takes_
     assert book.get("run.wait(20)['report']") == ["deep"]
     book.cell("@hx.node\ndef report(features):\n    return features")
     assert book.get("sorted(run.dag.dependencies('report'))") == ["features"]
+
+
+def test_a_revert_on_a_screen_holds_until_the_function_is_edited(book):
+    run, edited = book.get("run"), FEATURES.replace("OFFSET]", "9]")
+    version = run.state.version
+    book.cell(edited)
+    live_graph.live_graph_of(connection_of(book.get("lab")), "r").update()  # as an idle kernel does, only once
+    assert run.wait(20) == {"features": [2, 9]}
+    run.revert(to=version).wait(20)
+    book.cells("1 + 1", edited)
+    assert book.get("features.result(20)") == [2, 0]
+    book.cell(FEATURES.replace("OFFSET]", "8]"))
+    assert book.get("features.result(20)") == [2, 8]
+
+
+def test_a_revert_of_an_input_holds_until_its_cell_runs_again(notebook):
+    for rate in (1, 2):
+        notebook.live(f"inputs={{'rate': {rate}}}")
+        notebook.cells("@hx.node\ndef fee(rate):\n    return 10 * rate", "run.wait(20)")
+    notebook.get("run").revert(to=2).wait(20)
+    notebook.cell("1 + 1")
+    value, warned = notebook.read("fee.result(20)")
+    assert (value, "gone back to an earlier rate" in warned) == (10, True)
+    notebook.live("inputs={'rate': 2}")
+    assert notebook.get("fee.result(20)") == 20
