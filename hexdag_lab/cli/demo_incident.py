@@ -17,7 +17,7 @@ from rich.text import Text
 
 from hexdag_lab.agents import HumanAgent
 from hexdag_lab.agents.models.config import Endpoint
-from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.errors import GoalNotMet, HexdagError
 from hexdag_lab.core.base.wording import counted
 from hexdag_lab.core.machine.events import GoalChecked
 from hexdag_lab.core.machine.state import RunState
@@ -166,7 +166,9 @@ class IncidentDemo:
     def show_goal(self) -> None:
         self.pager.heading("5. A check finds a fault in the report, and the team repairs it")
         state = self.pager.follow(self.run, lambda state: state.resting)
-        report = self.run.wait()[incident.REPORT]
+        with suppress(GoalNotMet):  # the last check is shown below
+            self.run.wait()
+        report = self.run.result(incident.REPORT)
         requests = [json.dumps(request.body) for request in self.server.asked]
         *earlier, last = (event.check for event in self.run.events() if isinstance(event, GoalChecked))
         with self.pager.step() as console:

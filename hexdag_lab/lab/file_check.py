@@ -5,20 +5,23 @@ The leader only hears of it when a mark changes. Marks that the journal lacks st
 
 from __future__ import annotations
 
+import os
 import time
 from contextlib import suppress
 
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.dag.cells import CELLS
+from hexdag_lab.core.dag.followers import followers
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.runs.files import FileMarks, LabLocation
+from hexdag_lab.core.runs.files import FileMarks, Files, LabLocation
+from hexdag_lab.core.runs.pinned import changed_variable
 from hexdag_lab.core.runs.run import NodeRecord, NodeState
 from hexdag_lab.runtime.publish.feed import Feed, with_marks
 from hexdag_lab.worker.files.stamps import Disk
 
+from . import source_check
 from .connection.connection import Connection
-from .source_check import changed_sources, plan_of
 
 
 def check_files(connection: Connection, run_id: str) -> None:
@@ -33,9 +36,9 @@ def checked_state(connection: Connection, run_id: str) -> RunState:
     feed = connection.feed(run_id)
     state = feed.state
     marks = list(compare_files(feed, connection.site))
-    if state.version == 1 and plan_of(state) is not None:  # a pull compares by itself
+    if state.version == 1 and source_check.plan_of(state) is not None:  # a pull compares by itself
         rec = state.nodes[CELLS]
-        why = changed_sources(state, connection.site)
+        why = source_check.changed_sources(state, connection.site)
         if why != rec.changed_file:
             marks.append((CELLS, rec.fence, rec.version, why))
     if not marks:
@@ -47,20 +50,43 @@ def checked_state(connection: Connection, run_id: str) -> RunState:
     return with_marks(connection.feed(run_id).state, message.marks)
 
 
-def compare_files(feed: Feed, site: LabLocation) -> FileMarks:
-    """Return the marks that a run's state lacks, and show them on its screens. This needs neither leader nor store."""
-    disk = Disk(site)
+def compare_files(feed: Feed, site: LabLocation, node: str | None = None) -> FileMarks:
+    """Return the marks that a run's state lacks, and show them on its screens. This needs neither leader nor store.
+
+    With `node`, only its files and those of the nodes above it are compared."""
+    state, disk = feed.state, Disk(site)
+    records = {name: rec for name, rec in state.nodes.items() if _is_watched(rec)}
     marks = []
-    for name, rec in feed.state.nodes.items():
-        if rec.files is not None and rec.files.stamps and rec.state is NodeState.SUCCEEDED:
-            why = disk.change(rec.files)
-            if why is not None and why != rec.changed_file:
-                marks.append((name, rec.fence, rec.version, why))
+    if records and node is not None and node in state.dag:
+        names = {node, *state.dag.above(node)}
+        records = {name: rec for name, rec in records.items() if name in names}
+        marks = [mark for mark in feed.file_marks if mark[0] not in names]
+    for name, rec in records.items():
+        assert rec.files is not None
+        why = disk.change(rec.files)
+        if why == "" and rec.files.variables:
+            why = _changed_variable(state, rec.files)
+        if why is not None and why != rec.changed_file:
+            marks.append((name, rec.fence, rec.version, why))
     feed.show_file_marks(tuple(marks))
     return tuple(marks)
 
 
+def _is_watched(record: NodeRecord) -> bool:
+    files = record.files
+    return files is not None and bool(files.stamps or files.variables) and record.state is NodeState.SUCCEEDED
+
+
+def _changed_variable(state: RunState, files: Files) -> str | None:
+    """Only the notebook that a run follows has its environment. Any other process leaves that one's mark alone."""
+    if any(follower.run_id == state.run for follower in followers):
+        return changed_variable(files.variables, os.environ)
+    return None if any(version.from_cells for version in state.versions) else ""
+
+
 def changed_file(connection: Connection, record: NodeRecord) -> str:
-    """Return how the files of a result have changed, as in "data/a.csv changed"; empty if they have not."""
-    why = None if record.files is None else Disk(connection.site).change(record.files)
+    """Return how the files or variables of a result differ in this notebook, as in "data/a.csv changed"."""
+    if record.files is None:
+        return record.changed_file
+    why = changed_variable(record.files.variables, os.environ) or Disk(connection.site).change(record.files)
     return record.changed_file if why is None else why

@@ -398,14 +398,14 @@ class Lab:
 
         Args:
             run_id: The run's name. Defaults to the name of the notebook.
-            **start: Arguments of `Lab.start`. `inputs` replace those of an earlier session; `schedule`, `policy`,
-                `budget`, `goal` and `done_when` only apply to a new run, or to one that `%%ask` has started. Any
-                other warns if they differ. Its owner can change `tool_policy` among those under which one person
-                decides.
+            **start: Arguments of `Lab.start`. `inputs` replace those of an earlier session. Another `goal`,
+                `budget`, `policy` or `allow` is proposed, and the run's present policy decides. Its owner can change
+                `tool_policy` among those under which one person decides. `schedule` and `done_when` only apply to a
+                new run, or to one that `%%ask` has started; any other warns if they differ.
 
         Raises:
             Refused: Outside of a notebook, or if another run follows it and has called an action. Also if the run
-                exists with another `dry_run` or `allow`, or if a dry run would share its cells with a real run.
+                exists with another `dry_run`, or if a dry run would share its cells with a real run.
 
         Example:
             >>> run = lab.live("housing")
@@ -418,7 +418,9 @@ class Lab:
             new_run = "give lab.live another name"
             if live_graph_of(connection, id_) is not None:
                 new_run = f"call lab.attach({id_!r}).unfollow(), and {new_run}"
-            check_same_kind(connection.read(id_), dry_run, flag="dry_run=True", new_run=new_run)
+            state = connection.read(id_)
+            kind = dry_run and (state.dry_run or dry_run)  # other hosts are proposed below
+            check_same_kind(state, kind, flag="dry_run=True", new_run=new_run)
         check_other_followers(connection, id_, is_dry_run=dry_run is not None)
         given = start.get("inputs")
         inputs = None if given is None else live_inputs.LiveInputs(given, connection.shipping.keep)
@@ -427,6 +429,7 @@ class Lab:
                 self.attach(id_)
                 chosen_policy = None if self.policy == policy_of("solo") else self.policy
                 options = {"policy": chosen_policy, "tool_policy": self.tool_policy, **start}
+                options["allow"] = dry_run and dry_run.allow
                 for remark in live_options.apply_options(connection, id_, options):
                     warnings.warn(remark, stacklevel=2)
             else:

@@ -6,7 +6,7 @@ import asyncio
 import sys
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from functools import cached_property, partial
+from functools import partial
 from typing import Any, Literal
 
 from hexdag_lab.agents import Agent, name_of
@@ -29,7 +29,7 @@ from hexdag_lab.core.machine.queues.troubles import (
     troubles,
 )
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.runs.ratings import CheckFunction, Rating, describe_missing_verdict
+from hexdag_lab.core.runs.ratings import Rating
 from hexdag_lab.core.runs.run import RunStatus
 from hexdag_lab.core.votes.policies.presets import Preset
 from hexdag_lab.core.votes.policy import Policy
@@ -362,18 +362,7 @@ class Queue(Run):
         wait(self.feed, stand_still, timeout, lambda _: "", mentions_rejections=False)
         self._connection.surroundings.warn(self.id)
         self._warn_of_failed_poll()
-        self._warn_of_missing_verdicts()
         return self.inbox()
-
-    @cached_property
-    def _warned_tests(self) -> set[CheckFunction]:
-        return set()
-
-    def _warn_of_missing_verdicts(self) -> None:
-        for column in queue_of(self.state).tests:
-            if column.lacks_verdict and column.test not in self._warned_tests:
-                self._warned_tests.add(column.test)
-                warn_user(safe(describe_missing_verdict(column.test.name)), UserWarning)
 
     def _warn_of_failed_poll(self) -> None:
         if text := describe_failed_poll(self.state):
@@ -389,7 +378,6 @@ class Queue(Run):
             text = f"no case of queue {self.id} can begin, because {name} has failed: {view.node(name).failure}"
             raise RunFailed(f"{text}; retry({name!r}) runs it again", {})
         self._warn_of_failed_poll()
-        self._warn_of_missing_verdicts()
         if view.cases.counts.get("failed"):
             failed = view.cases.page(only="failed", size=MAX_NAMED)
             errors = "; ".join(f"{case.key} in {case.stage}: {case.error}" for case in failed.cases)

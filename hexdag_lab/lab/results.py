@@ -17,14 +17,22 @@ from functools import partial
 from types import FrameType
 from typing import Any
 
-from hexdag_lab.core.base.errors import HexdagError, NotFinished, RunFailed, StaleWarning, StoreUnavailable, UnknownNode
+from hexdag_lab.core.base.errors import (
+    GoalNotMet,
+    HexdagError,
+    NotFinished,
+    RunFailed,
+    StaleWarning,
+    StoreUnavailable,
+    UnknownNode,
+)
 from hexdag_lab.core.base.safe_text import safe
 from hexdag_lab.core.base.wording import counted, first_few
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.execution.lost_results import lost
 from hexdag_lab.core.machine.execution.pruning import is_pruned
 from hexdag_lab.core.machine.explain.forgotten_actions import action_warnings
-from hexdag_lab.core.machine.explain.goal import unmet_goal
+from hexdag_lab.core.machine.explain.goal import has_missed_goal, unmet_goal
 from hexdag_lab.core.machine.explain.lost_notes import lost_note_warnings
 from hexdag_lab.core.machine.explain.notes import unread_notes
 from hexdag_lab.core.machine.explain.outdated import why_outdated
@@ -145,7 +153,8 @@ def has_all_results(state: RunState) -> bool:
 def results_or_raise(connection: Connection, view: RunView) -> dict[str, Any]:
     """Return the results of a run that has no work left, and warn of whatever the user may have missed.
 
-    If the run has not succeeded, raise `RunFailed`, with the results that can be read.
+    If the run has not succeeded, raise `RunFailed`, with the results that can be read. If it has missed its goal,
+    raise `GoalNotMet`.
     """
     _warn_of_loose_ends(view)
     _warn_once(connection, view, lost_note_warnings(view.state))
@@ -157,14 +166,18 @@ def results_or_raise(connection: Connection, view: RunView) -> dict[str, Any]:
         partial_results = results_of(connection, view, readable=True)
         warn_of_outdated(view, partial_results)
         raise _run_failed(view, partial_results)
-    for text in unmet_goal(view.state):
-        warn_user(f"run {view.id}: {text}", UserWarning)
     for name in view.state.cleanups:
         if (node := view.node(name)).state == "FAILED":
             warn_user(f"run {view.id}: its clean-up {name} failed: {node.failure}", UserWarning)
     results = results_of(connection, view)
     warn_of_outdated(view, results)
     _warn_of_missing_metrics(view, results)
+    for text in unmet_goal(view.state):
+        if has_missed_goal(view.state):
+            error = GoalNotMet(f"run {view.id}: {text}", {})
+            error.results = results  # set afterwards, so that lazy results are not loaded
+            raise error
+        warn_user(f"run {view.id}: {text}", UserWarning)  # the check has no answer, or a repair waits for its vote
     return results
 
 

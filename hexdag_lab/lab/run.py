@@ -206,7 +206,7 @@ class Run:
     @property
     def outdated(self) -> dict[str, str]:
         """The stale nodes and all nodes below them, with the cause for each."""
-        return self.view.outdated
+        return self._checked_view().outdated
 
     @property
     def versions(self) -> tuple[Version, ...]:
@@ -441,7 +441,7 @@ class Run:
         node, live = node_name(name), live_graph_of(self._connection, self.id)
         if live is not None and in_cell():
             return live.result(node, None, refresh=False)
-        view = self.view
+        view = self._checked_view(node)
         value = view.result(node)
         warn_of_outdated(view, [node])
         return value
@@ -479,9 +479,7 @@ class Run:
 
     def results(self) -> dict[str, Any]:
         """Return the results so far, by node. If some are outdated, a `StaleWarning` says why."""
-        view = self.view
-        warn_of_outdated(view, view.state.nodes)
-        return results_of(self._connection, view)
+        return results_of(self._connection, self._view_for_reading())
 
     def result_preview(self, name: NodeRef) -> previewing.Preview:
         """Return the preview of a node's result, without loading the result or waiting for the node.
@@ -495,7 +493,7 @@ class Run:
             The preview. While the node runs, it has the metrics that were reported so far.
         """
         await_previews(self.feed, [node_name(name)])
-        return self.view.result_preview(node_name(name))
+        return self._view_for_reading(node_name(name)).result_preview(node_name(name))
 
     def items(self, node: NodeRef, version: int | None = None) -> item_list.ItemList:
         """Return the items of a map as they are now, with their states, results and errors. Failed ones come first.
@@ -520,18 +518,16 @@ class Run:
                 return self.at(next(event.seq for event in commits if event.version > last) - 1).items(name)
         name = self._known(node)
         await_previews(self.feed, list(self.dag.dependencies(name)))  # they tell whether the items may be shown
-        return self.view.items(name)
+        return self._view_for_reading(name).items(name)
 
     @property
     def metrics(self) -> dict[str, dict[str, float]]:
         """The metrics by node: `run.metrics["fit"]["accuracy"]`. A result that is a number is called "value"."""
-        return self.view.metrics
+        return self._view_for_reading().metrics
 
     def table(self) -> Any:
         """Return a pandas DataFrame with a row for each node: state, seconds, version, params.x and metrics.x."""
-        view = self.view
-        warn_of_outdated(view, view.state.nodes)
-        return view.table()
+        return self._view_for_reading().table()
 
     def wait(self, timeout: float | None = None) -> dict[str, Any]:
         """Wait until nothing is left to do. `await run` does the same.
@@ -547,6 +543,7 @@ class Run:
 
         Raises:
             RunFailed: If a node has failed, the run was cancelled, or it has a goal and no plan.
+            GoalNotMet: If `done_when` has said no to the results, and no repair is open.
             TimeoutError: After `timeout` seconds.
             WouldBlock: In a notebook, if nodes lack results, and the run cannot continue until a person decides.
 
@@ -554,15 +551,18 @@ class Run:
             >>> lab.start(hx.Dag.of(load, fit)).wait(60)["fit"]
         """
         feed = self.feed
-        state = self._wait_until(feed, _rests, timeout)
-        # In a notebook, a node whose cell was edited while it ran has to run again, with the new code.
-        if self._rerun_deferred():
+        while True:
             state = self._wait_until(feed, _rests, timeout)
-        # Results that were only in the memory of a worker that is gone have to be computed again.
-        if remake_lost(self._connection, state):
-            self._wait_until(feed, _rests_with_nothing_lost, timeout)
-        self._connection.surroundings.warn(self.id)  # shows the warnings that the workers have sent for this run
-        return results_or_raise(self._connection, self.view)
+            # In a notebook, a node whose cell was edited while it ran has to run again, with the new code.
+            if self._rerun_deferred():
+                state = self._wait_until(feed, _rests, timeout)
+            # Results that were only in the memory of a worker that is gone have to be computed again.
+            if remake_lost(self._connection, state):
+                state = self._wait_until(feed, _rests_with_nothing_lost, timeout)
+            self._connection.surroundings.warn(self.id)  # shows the warnings that the workers have sent for this run
+            view = self._checked_view()
+            if not _has_woken(view.state, since=state):
+                return results_or_raise(self._connection, view)
 
     def _wait_until(self, feed: Feed, condition: Callable[[RunState], bool], timeout: float | None) -> RunState:
         """Return the first state for which `condition` holds. A cell does not wait for votes if it has all results.
@@ -587,13 +587,17 @@ class Run:
         """The async form of `wait()`: wait for the run to rest, recompute lost results, and return them all."""
         on_feed = partial(awaited, self.feed, awaited_people=people_only, is_enough=has_all_results)
         wait_until = partial(SpendingAnswers(self._connection, self.id).awaited, on_feed)
-        state = await wait_until(_rests)
-        if self._rerun_deferred():
+        while True:
             state = await wait_until(_rests)
-        if await asyncio.to_thread(remake_lost, self._connection, state):
-            await wait_until(_rests_with_nothing_lost)
-        await asyncio.to_thread(self._connection.surroundings.warn, self.id)
-        return await asyncio.to_thread(results_or_raise, self._connection, self.view)
+            if self._rerun_deferred():
+                state = await wait_until(_rests)
+            if await asyncio.to_thread(remake_lost, self._connection, state):
+                state = await wait_until(_rests_with_nothing_lost)
+            await asyncio.to_thread(self._connection.surroundings.warn, self.id)
+            await asyncio.to_thread(file_comparer(self))
+            view = self.view
+            if not _has_woken(view.state, since=state):
+                return await asyncio.to_thread(results_or_raise, self._connection, view)
 
     # -- changing the graph
 
@@ -1093,9 +1097,10 @@ class Run:
         in_reply_to: proposal_api.ProposalHandle | str = "",
         title: str = "",
     ) -> proposal_api.ProposalHandle:
-        """Propose to run a finished node again. Downstream results are kept and marked stale.
+        """Propose to run a finished node again, and the nodes below it.
 
-        Models and people are asked afresh. An action that equals a finished one gets its recorded result.
+        Values set by hand and nodes with `effects=True` below it keep their results, which become stale. Models and
+        people are asked afresh. An action that equals a finished one gets its recorded result.
 
         Args:
             node: The node's name or function.
@@ -1132,13 +1137,19 @@ class Run:
     ) -> proposal_api.ProposalHandle:
         """Propose to run all `stale` nodes again, with the nodes that depend on them.
 
+        If the latest change was a `rerun` or a `set_result` that has left nothing stale, this returns its proposal.
+
         Args:
             by: The proposer. Defaults to the lab's owner.
             reason: Why they should run again.
             in_reply_to: An earlier proposal of the same proposer that this one replaces.
             title: The heading of its card.
         """
-        change = other_results.rerun_stale(self._checked())
+        state = self._checked()
+        latest = state.proposals.get(state.versions[-1].proposal or "")
+        if latest is not None and other_results.has_renewed_all(state, latest):
+            return self.proposal(latest.id)
+        change = other_results.rerun_stale(state)
         return self._run_again(by, change, reason or "their results are stale", in_reply_to, title)
 
     def set_result(
@@ -1152,6 +1163,8 @@ class Run:
         title: str = "",
     ) -> proposal_api.ProposalHandle:
         """Propose a value as a node's result. It is marked as set by hand, and is never reused from the cache.
+
+        The nodes below it run again, as after `rerun`.
 
         Args:
             node: The node's name or function.
@@ -1863,6 +1876,17 @@ class Run:
         """Return the state after the cells above were applied, and the files were compared."""
         return file_check.checked_state(self._connection, self.state.run)
 
+    def _checked_view(self, node: str | None = None) -> RunView:
+        """Return the view after the files were compared with the disk: all, or those that one result rests on."""
+        file_check.compare_files(self.feed, self._connection.site, node)
+        return self.view
+
+    def _view_for_reading(self, node: str | None = None) -> RunView:
+        """Return the view, after a warning if the result of a node, or of any, is outdated."""
+        view = self._checked_view(node)
+        warn_of_outdated(view, [name for name in view.state.nodes if node in (None, name)])
+        return view
+
     def _in_version(self, state: RunState, number: int) -> RunState:
         return item_values.state_in(state, self.version(number).number)
 
@@ -1907,6 +1931,11 @@ def _text_of(spec: NodeSpec) -> dict[str, Any]:
 
 def _rests(state: RunState) -> bool:
     return state.resting
+
+
+def _has_woken(state: RunState, *, since: RunState) -> bool:
+    """Whether a change, as from another thread or an idle notebook, has come after the state that was awaited."""
+    return not state.resting and state.seq != since.seq
 
 
 def _has_no_work(state: RunState) -> bool:

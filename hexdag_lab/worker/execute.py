@@ -11,6 +11,7 @@ the pool. A *poll* is an attempt of a queue's source node, whose value has the q
 from __future__ import annotations
 
 import inspect
+import os
 import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
@@ -215,7 +216,7 @@ class _Attempt:
             # `prepare_code` executes code that was proposed as text, which may already read files and call models.
             with (
                 imports,
-                services.watch or Watch(task, send, own_process=services.threads is not None) as file_watch,
+                services.watch or _usual_watch(task, send, services) as file_watch,
                 recording_loading(self._calls, services),
             ):
                 loaded, params, classes = prepare_code(loaded, task, services)
@@ -317,6 +318,15 @@ class _Attempt:
         _deliver_result(self._task, result, make_report, self._send, self._services, listing=success.poll.listing)
         success.showing.follow(self._task.node, self._send)
         return AttemptOutcome(True, result)
+
+
+def _usual_watch(task: Task, send: SendMessage, services: WorkerServices) -> Watch:
+    environment: Mapping[str, str] | None = None
+    if services.surroundings is not None:
+        environment = services.surroundings.environment
+    elif services.worker == "inline":
+        environment = os.environ
+    return Watch(task, send, own_process=services.threads is not None, environment=environment)
 
 
 def _send_output(task: Task, send: SendMessage, output: Output) -> None:

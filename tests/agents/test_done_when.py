@@ -89,6 +89,12 @@ def answer(run):
 
 
 def wait_unmet(run, match="the goal is not met"):
+    with pytest.raises(hx.GoalNotMet, match=match) as raised:
+        run.wait(PATIENCE)
+    return raised.value.results
+
+
+def wait_unchecked(run, match):
     with pytest.warns(UserWarning, match=match):
         return run.wait(PATIENCE)
 
@@ -127,11 +133,12 @@ def team():
 )
 def test_it_takes_results_by_name_and_answers_as_a_test_does(lab, recwarn, check, met, reason):
     run = lab.start(hx.Dag.of(facts, hx.NodeSpec("report", lambda facts: facts)), done_when=check)
-    assert run.wait(PATIENCE)["report"] == "900 euros"
+    results = wait_unmet(run, reason) if met is False else run.wait(PATIENCE)
+    assert results["report"] == "900 euros"
     assert (run.status, run.goal_check.met, run.goal_check.version) == ("SUCCEEDED", met, 1)
     assert reason in run.goal_check.reason
     warned = [str(each.message) for each in recwarn if "the goal is" in str(each.message)]
-    assert [reason in text for text in warned] == ([] if met else [True])
+    assert [reason in text for text in warned] == ([True] if met is None else [])
 
 
 def test_it_may_be_async(lab):
@@ -167,7 +174,7 @@ def test_a_check_that_hangs_is_given_up_and_no_planner_is_asked(team, tmp_path, 
     (tmp_path / "log.closed").touch()
     team.add_agent(planner("Sorry"))
     run = team.start(goal=GOAL, done_when=logged(str(tmp_path / "log")))
-    wait_unmet(run, "not checked in v2.*no answer within 0.1 s")
+    wait_unchecked(run, "not checked in v2.*no answer within 0.1 s")
     assert (turns(run), lessons(run.state)) == (["plan"], ())
     (tmp_path / "log.closed").unlink()
 
@@ -177,7 +184,7 @@ def test_a_check_cannot_act(lab, tmp_path):
     def send(text: str) -> bool:
         return bool((tmp_path / "sent").write_text(text))
 
-    wait_unmet(lab.start(hx.Dag.of(report), done_when=lambda result: send(result)), "not checked")
+    wait_unchecked(lab.start(hx.Dag.of(report), done_when=lambda result: send(result)), "not checked")
     assert not (tmp_path / "sent").exists()
 
 
@@ -293,7 +300,7 @@ def test_a_dry_run_is_checked_unless_it_has_skipped_the_node(team):
     run.wait(PATIENCE)
     assert run.goal_check.met
     run = team.start(dag, done_when=lambda result: result == "sent", dry_run=True)
-    wait_unmet(run, "not checked in v1: this dry run has skipped send")
+    wait_unchecked(run, "not checked in v1: this dry run has skipped send")
     assert turns(run) == ["plan"]
 
 
@@ -341,7 +348,7 @@ def test_without_money_it_is_not_checked_until_the_budget_is_raised(lab):
     with Model() as model:
         url = model.url
         run = lab.start(hx.Dag.of(report), done_when=lambda result: bool(ask(url, result)), budget=PRICE)
-        wait_unmet(run, "not checked.*budget.*raise_budget")
+        wait_unchecked(run, "not checked.*budget.*raise_budget")
         assert (run.goal_check.met, model.bill) == (None, 0)
         run.raise_budget(cost=1).wait(PATIENCE)
         run.wait(PATIENCE)
@@ -459,7 +466,6 @@ def taught(run):
     return [(run.state.proposals[lesson.proposal].version, lesson.good) for lesson in lessons(run.state)]
 
 
-@pytest.mark.filterwarnings("ignore:.*the goal is not met")
 @pytest.mark.parametrize(
     ("texts", "expected"),
     [
@@ -473,7 +479,7 @@ def taught(run):
 def test_only_the_change_that_turns_the_check_teaches(team, texts, expected):
     team.add_agent(planner(*texts))
     run = team.start(goal=GOAL, done_when=cites)
-    run.wait(PATIENCE)
+    run.wait_for_inbox(PATIENCE)
     assert taught(run) == expected
 
 

@@ -71,16 +71,13 @@ def test_second_thoughts(lab):
     assert run.wait(WAIT)["most"] == 3
     run.set_result("load", [10, 20], reason="the file of last year")
     assert run.result("load") == [10, 20]
-    assert run.stale == {"most": "its input load was set by dana"}
-    assert run.why("most") == "stale: its input load was set by dana"
-    run.run_stale()
     assert run.wait(WAIT)["most"] == 20
     run.revert(to=2)
     assert run.results() == {"load": [3, 1, 2], "most": 3}
     run.rerun("load")
     run.wait(WAIT)
-    assert run.stale == {"most": "its input load ran again"}
-    assert attempts(run) == {"load": 2, "most": 2}
+    assert run.stale == {}
+    assert attempts(run) == {"load": 2, "most": 3}
 
 
 def test_a_fork_takes_a_change_before_anything_starts(lab):
@@ -290,12 +287,10 @@ def test_another_process_changes_a_run_that_its_leader_has_not_opened_since_it_w
         run.rerun("load", by="dana")
         assert run.wait(WAIT)["total"] == 6
         run.set_result("load", [5], by="dana")
-        assert run.stale == {"total": "its input load was set by dana"}
-        run.run_stale(by="dana")
         assert run.wait(WAIT)["total"] == 5
         run.revert(to=1, by="dana")
         assert run.wait(WAIT) == {"load": [3, 1, 2], "total": 6}
-        assert attempts(run) == {"load": 2, "total": 2}
+        assert attempts(run) == {"load": 2, "total": 3}
 
 
 @pytest.mark.parametrize("change", ["set_result", "rerun"])

@@ -60,20 +60,18 @@ def test_removing_a_skipped_node_makes_nothing_stale(lab: hx.Lab, tmp_path: Path
     assert run.stale == {}
 
 
-@pytest.mark.parametrize(("switch", "stale_nodes"), [("on", {"report", "chart"}), ("off", set())])
-def test_a_result_is_stale_once_its_skipped_input_has_run(
-    lab: hx.Lab, tmp_path: Path, switch: str, stale_nodes: set[str]
+@pytest.mark.parametrize(("switch", "expected"), [("on", (5, 10)), ("off", (0, 0))])
+def test_a_result_follows_its_skipped_input_after_a_rerun(
+    lab: hx.Lab, tmp_path: Path, switch: str, expected: tuple[int, int]
 ) -> None:
     run = lab.start(graph_with_condition(tmp_path / "switch"))
     run.wait(60)
 
     (tmp_path / "switch").write_text(switch)
     run.rerun("load").wait(60)
-    with warnings.catch_warnings(action="ignore", category=hx.StaleWarning):
-        run.wait(60)
+    results = run.wait(60)
 
-    assert set(run.stale) == stale_nodes
-    assert run.view.state.nodes["report"].started == 1
+    assert ((results["report"], results["chart"]), run.stale) == (expected, {})
 
 
 def test_a_node_at_work_starts_again_if_its_skipped_input_gets_another_chance(lab: hx.Lab, tmp_path: Path) -> None:

@@ -19,7 +19,7 @@ BY_TEXT = {"message": ".*is outdated"}
 def run() -> Iterator[hx.Run]:
     """A run whose node `two` is outdated."""
     with hx.Lab(pool="inline", store="memory://") as lab:
-        run = lab.start(hx.Dag.of(hx.NodeSpec("one", lambda: 1), hx.NodeSpec("two", lambda one: 2)))
+        run = lab.start(hx.Dag.of(hx.NodeSpec("one", lambda: 1), hx.NodeSpec("two", lambda one: 2, effects=True)))
         run.wait(20)
         run.set_result("one", 5).wait(20)
         yield run

@@ -61,10 +61,7 @@ def test_an_edit_of_the_parsing_is_free(lab, model):
 def test_a_rerun_asks_again_also_below_that_node(inline_lab, model):
     run = start(inline_lab, model, plan, write.after("plan"))
     run.wait(60)
-    run.rerun("plan").wait(30)
-    until(lambda: run.resting)
-    assert list(run.stale) == ["write"]
-    assert after(run.run_stale(), run) == {"plan": "2", "write": "3"}
+    assert after(run.rerun("plan"), run) == {"plan": "2", "write": "3"}
 
 
 @pytest.mark.parametrize(("param", "is_warned"), [("round", True), ("unused", True), ("width", False), ("seed", False)])

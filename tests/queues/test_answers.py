@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import warnings
 from types import SimpleNamespace
 from typing import NamedTuple
 
@@ -142,9 +141,12 @@ def test_a_private_stage_keeps_the_reason_to_itself():
         ("PASS", False),
     ],
 )
-def test_fields_without_a_verdict_pass_and_are_marked(answer, lacks_verdict):
-    check = read_answer(answer)
-    assert (check.passed, check.lacks_verdict) == (True, lacks_verdict)
+def test_fields_without_a_verdict_are_no_answer(answer, lacks_verdict):
+    if lacks_verdict:
+        with pytest.raises(hx.SchemaError, match="without `pass` or `passed`"):
+            read_answer(answer)
+    else:
+        assert read_answer(answer).passed is True
 
 
 def not_ok(tickets):
@@ -152,16 +154,10 @@ def not_ok(tickets):
 
 
 @pytest.mark.slow
-def test_a_test_that_always_passes_is_named_once_and_on_the_card():
+def test_a_record_without_a_verdict_leaves_the_case_not_checked():
     with hx.Lab(pool="inline", store="memory://", owner=ME) as lab:
         desk = lab.queue("desk", hx.Dag.of(solve), tests=[not_ok, in_time])
         desk.add({"new": 5, "old": 200})
-        with warnings.catch_warnings(record=True) as caught:
-            warnings.simplefilter("always")
-            desk.wait(PATIENCE)
-            desk.wait(PATIENCE)
-        assert ["not_ok" in str(each.message) for each in caught if each.category is UserWarning] == [True]
-        assert desk.cases["new"].tests == {"not_ok": True, "in_time": True}
-        change = desk.set_params("solve", {"max_days": 31})
-        change.test().wait(PATIENCE)
-        assert change.to_markdown().count("always passes") == 1
+        desk.wait(PATIENCE)
+        assert desk.cases["new"].tests == {"not_ok": None, "in_time": True}
+        assert "let it return (ok, reason)" in desk.cases["new"].checks["not_ok"].why

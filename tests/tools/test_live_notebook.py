@@ -86,7 +86,7 @@ def test_an_existing_run_warns_of_each_option_that_it_ignores(notebook):
     notebook.cell("run.raise_budget(cost=1)")
     with warnings.catch_warnings(action="error", category=UserWarning):
         notebook.live(first)
-    for option in ("budget=5", "policy='pair'", "tool_policy='solo'", "schedule='waves'", "goal='Win'", "budgt=1"):
+    for option in ("tool_policy='solo'", "schedule='waves'", "budgt=1"):
         with pytest.warns(UserWarning, match=f"ignores {option.partition('=')[0]}="):
             notebook.live(option)
     assert notebook.get("run.state.tool_policy == hx.Majority()")

@@ -48,9 +48,6 @@ def test_repeated_actions_get_new_keys_and_votes_and_those_below_are_replayed(la
     result(run, "below")
     run.rerun(first, actions=True)
     request(lab).vote(ME, "approve")
-    with pytest.warns(hx.StaleWarning):
-        result(run, "first")
-    run.run_stale()
     assert result(run, "below") == "receipt 1"
     assert len({action.result for action in run.actions if action.name == "charge"}) == 2
 

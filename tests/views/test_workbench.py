@@ -239,7 +239,7 @@ def test_one_press_opens_another_run_on_its_page(lab: hx.Lab, run: hx.Run) -> No
 
 
 def test_a_stale_node_can_be_found_in_the_graph_and_run_again(lab: hx.Lab) -> None:
-    run = lab.start(hx.Dag.of(load, fit.after("load")))
+    run = lab.start(hx.Dag.of(load, fit.after("load").but(effects=True)))
     run.wait(10)
     screen = Screen(lab, run=run.id, page="Run")
     until(lambda: "pane" in screen.parts)

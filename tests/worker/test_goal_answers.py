@@ -75,7 +75,7 @@ def test_a_score_or_an_iterator_is_no_answer(answer):
 def test_a_run_reads_its_check_like_this(lab, answer, is_met):
     run = lab.start(hx.Dag.of(hx.NodeSpec("report", lambda: "Sorry")), done_when=lambda result: answer)
 
-    with pytest.warns(UserWarning, match="goal"):
+    with pytest.warns(UserWarning, match="goal") if is_met is None else pytest.raises(hx.GoalNotMet):
         run.wait(60)
 
     assert run.goal_check.met is is_met

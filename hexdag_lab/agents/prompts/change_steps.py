@@ -23,9 +23,10 @@ from hexdag_lab.core.dag.node import SOURCE, NodeSpec
 from hexdag_lab.core.dag.tasks import is_task, task_name, title_for, why_task_lacks
 from hexdag_lab.core.dag.wiring import MANY
 from hexdag_lab.core.machine.proposals.checks import cap_checks, examine
-from hexdag_lab.core.machine.proposals.other_results import run_again
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Check, Proposal
+from hexdag_lab.core.runs.plan import followers_of
+from hexdag_lab.core.runs.run import NodeState
 
 from .planned_source import connect_source, parameter_names
 from .run_inputs import RunInput
@@ -84,7 +85,8 @@ def change_of(
     # What is edited runs again anyway, with all below it, and keeps the answers that it has paid for.
     settled = {*edited, *draft.dag.below(*edited), *change.removed}
     again = draft.reruns - settled
-    again.update(run_again(replans, again, finished=True).results)
+    followers = followers_of(replans.dag, again, replans.nodes.get)
+    again |= {name for name in followers if replans.nodes[name].state is NodeState.SUCCEEDED}
     return change.with_results(dict.fromkeys(sorted(again - settled)))
 
 

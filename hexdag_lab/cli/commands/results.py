@@ -11,6 +11,7 @@ from typing import Any
 
 from hexdag_lab.cli.parser import POOL, WORDS, Commands, must_exist, screen, version, watched
 from hexdag_lab.core.machine.explain.dry_runs import status_text
+from hexdag_lab.core.machine.explain.goal import is_success
 from hexdag_lab.core.machine.explain.needed import needed_for
 from hexdag_lab.lab import Lab, Queue, Run
 from hexdag_lab.lab.notes import wait_for_agents
@@ -37,7 +38,7 @@ def add(commands: Commands) -> None:
         (
             "rerun",
             lambda run, o: run.rerun(o.node, o.by, o.reason, items=o.items, actions=o.actions, title=o.title),
-            "rerun a finished node",
+            "rerun a finished node, and the nodes below it",
             ("node",),
         ),
         (
@@ -49,7 +50,7 @@ def add(commands: Commands) -> None:
         (
             "set-result",
             _set_result,
-            "set the result of a node by hand",
+            "set the result of a node by hand; the nodes below it run again",
             ("node", "value"),
         ),
         (
@@ -134,7 +135,7 @@ def _propose(change: Callable[[Run, argparse.Namespace], ProposalHandle], option
         console.print(f"run {run.id} is {status_text(run.state)}", highlight=False)
         if run.status == "FAILED" and _has_wrong_key(run):
             console.print(KEY_ADVICE.format(run=run.id), highlight=False, markup=False, soft_wrap=True)
-        return 0 if run.status == "SUCCEEDED" else 1
+        return 0 if is_success(run.state) else 1
 
 
 def _state_line(proposal: ProposalHandle) -> str:

@@ -22,6 +22,7 @@ from hexdag_lab.core.dag.code.display.export import HOW_TO_RUN
 from hexdag_lab.core.dag.code_change import same_graph, same_node, with_current_code
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.machine.explain.dry_runs import dry_run_note, marked, status_text
+from hexdag_lab.core.machine.explain.goal import is_success
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.dry_run import dry_run_of
 from hexdag_lab.core.studies.terms import parent_of
@@ -249,4 +250,4 @@ def _attach(options: argparse.Namespace) -> int:
         if run.status in GOING_ON:
             raise HexdagError(f"the process that led {run.id} has ended; continue with hexdag-lab attach {run.id}")
         console.print(f"run {run.id} is {status_text(run.state)}")
-        return 0 if run.status == "SUCCEEDED" else 1
+        return 0 if is_success(run.state) else 1

@@ -9,6 +9,7 @@ from hexdag_lab.cli.parser import POOL, Commands, screen, watched
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.base.safe_text import quoted
 from hexdag_lab.core.machine.explain.dry_runs import status_text
+from hexdag_lab.core.machine.explain.goal import is_success
 from hexdag_lab.lab import Lab, Run
 
 
@@ -39,7 +40,7 @@ def _tell(options: argparse.Namespace) -> int:
         if follow_with_studies(lab, run, screen(), by if sys.stdin.isatty() else None):
             return 0
         print(f"run {run.id} is {status_text(run.state)}")
-        return 0 if run.status == "SUCCEEDED" else 1
+        return 0 if is_success(run.state) else 1
 
 
 def _ask(run: Run, options: argparse.Namespace, by: str) -> bool:

@@ -17,6 +17,7 @@ class Intent:
         reruns_targets: Whether a finished node that it gives a further input runs again, without `finished=`.
         interrupts_targets: Whether that also holds for a node that runs for the first time.
         is_revert: Whether it goes back to an earlier version. A merge with another change would not be that version.
+        reruns_below: Whether the nodes below those that it reruns, or gives a result, run again too.
     """
 
     generated: FrozenDict[str] = FrozenDict()
@@ -24,6 +25,7 @@ class Intent:
     reruns_targets: bool = False
     interrupts_targets: bool = False
     is_revert: bool = False
+    reruns_below: bool = False
 
 
 NO_INTENT = Intent()

@@ -12,7 +12,6 @@ from typing import Literal, NamedTuple
 from hexdag_lab.core.base.wording import counted, listed
 from hexdag_lab.core.runs.action_diff import ActionChange, ChangeKind, amounts_in, diff_actions
 from hexdag_lab.core.runs.case_runs import CaseRun, ComparedCase
-from hexdag_lab.core.runs.ratings import describe_missing_verdict
 
 from .case_rule import CaseStatus, CaseTally, is_right, judges_in, rule_on_cases, tally_case
 from .figures import HoldoutVerdict
@@ -218,8 +217,6 @@ class CasesSummary:
             text = f"Touches the approve= of {listed(self.touched_tools)}. {text}"
         if self.edited_actions:
             text += f" The new code of {listed(self.edited_actions)} was not run: a test never runs an action."
-        for test in sorted({test for case in self.cases for run in case.proposed for test in run.without_verdict}):
-            text += f" {describe_missing_verdict(test)}"
         return text
 
     @property

@@ -236,7 +236,7 @@ class ToolPolicySet(Event):
 
 @record
 class RulesChanged(Event):
-    """A queue has the rules of an applied proposal from now on. `lost_say` has the people who decide less by them."""
+    """A run has the rules of an applied proposal from now on. `lost_say` has the people who decide less by them."""
 
     proposal: str
     lost_say: tuple[str, ...] = ()

@@ -1,6 +1,6 @@
 """A run that a question has started had no call with options. It takes them once, from the first `lab.live`.
 
-Any other run keeps the options that it started with, so its owner cannot drop a policy this way.
+Later options need a proposal, so its owner cannot drop a policy this way: see `proposals.run_options`.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""The rules of a queue: who decides its changes and its calls, and which operations agents may add."""
+"""The rules of a queue or a live run: who decides its changes and its calls, and which operations agents may add.
+
+A live run's goal, budget and allowed hosts are changed in the same way.
+"""
 
 from __future__ import annotations
 
@@ -8,6 +11,7 @@ from hexdag_lab.core.base.codec import record
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.wording import listed
 from hexdag_lab.core.dag.catalog import Listed
+from hexdag_lab.core.runs.budget import Budget
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.votes.policy import Policy
 
@@ -16,15 +20,26 @@ from hexdag_lab.core.votes.policy import Policy
 class NewRules:
     """What a proposal replaces. None leaves a rule as it is.
 
-    `operations` is what the core knows of a catalog, and `catalog` has its code, for the agents that build from it."""
+    `operations` is what the core knows of a catalog, and `catalog` has its code, for the agents that build from it.
+    Approved raises are added to `budget`. `allow` has the hosts of a dry run."""
 
     policy: Policy | None = None
     tool_policy: Policy | None = None
     operations: FrozenDict[Listed] | None = None
     catalog: ValueRef | None = None
+    goal: str | None = None
+    budget: Budget | None = None
+    allow: tuple[str, ...] | None = None
+
+    @property
+    def has_run_options(self) -> bool:
+        return (self.goal, self.budget, self.allow) != (None, None, None)
 
     def __str__(self) -> str:
         subjects = {
+            "the goal": self.goal,
+            "the budget": self.budget,
+            "the allowed hosts": self.allow,
             "the catalog": self.operations,
             "who decides changes": self.policy,
             "who decides calls": self.tool_policy,

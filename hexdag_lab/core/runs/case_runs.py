@@ -59,7 +59,7 @@ class CaseRun:
         is_estimate: Whether `price` and `paid` are upper bounds.
         failures: The reasons of the tests that it fails, if they give one.
         votes: One for each call of an action, also if that was rejected.
-        without_verdict: The tests that it has passed only because their answers have no verdict.
+        without_verdict: The tests that a release up to 0.11 has passed, although their answers had no verdict.
         messages: How many it has received.
     """
 

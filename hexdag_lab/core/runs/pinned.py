@@ -7,9 +7,10 @@ So they are proposed, shown, signed and reverted like any other change. Their va
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from functools import lru_cache
+from hashlib import sha256
 
 from hexdag_lab.core.base.secrets import HIDDEN, has_key_or_login, is_secret_name, is_secret_variable
 
@@ -58,6 +59,22 @@ def _held_text(name: str, value: str) -> str:
         return HIDDEN
     is_secret = is_secret_name(name) or is_secret_variable(name, value) or has_key_or_login(value)
     return without_secret(value) if is_secret else value
+
+
+def variable_digest(name: str, value: str | None) -> str | None:
+    """Identify a variable's value; empty if it is not set. None for a key, and for what belongs to a login."""
+    text = held_variables({name: value or ""}).get(name)
+    if text is None:
+        return None
+    return "" if value is None else sha256(text.encode(errors="replace")).hexdigest()[:16]
+
+
+def changed_variable(variables: Iterable[tuple[str, str]], environment: Mapping[str, str]) -> str:
+    """Name the first of a result's variables that has another value now; empty if none has."""
+    for name, digest in variables:
+        if variable_digest(name, environment.get(name)) not in (None, digest):
+            return f"the environment variable {name} changed"
+    return ""
 
 
 def is_only_secret(setting: AssignedSetting) -> bool:

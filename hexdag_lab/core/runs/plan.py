@@ -12,7 +12,7 @@ or discard it with None, as `run.rerun` does. `plan_results` plans those nodes, 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, replace
 
 from hexdag_lab.core.base.frozen import FrozenDict
@@ -112,6 +112,7 @@ def plan(old: Dag, new: Dag, changeset: Changeset, record_of: RecordOf, cleanups
     planner.plan_nodes()
     planner.plan_edges()
     planner.plan_results()
+    planner.plan_followers()
     planner.plan_notes()
     planner.plan_dependents(cleanups)
     planner.plan_below_revived_nodes()
@@ -214,7 +215,7 @@ class _Planner:
                 self._plan_below_new_result(name)
 
     def _plan_below_new_result(self, name: str) -> None:
-        """Plan the direct dependents of a node that gets another result. Those that have succeeded keep theirs."""
+        """Plan the direct dependents of a node that gets another result, except those that have succeeded."""
         for dependent in self.new.dependents(name):
             record = self.record_of(dependent)
             if _failed(record) and self.changeset.handling.get(dependent, _DEFAULT_HANDLING).finished == "keep":
@@ -225,6 +226,11 @@ class _Planner:
                 self.reopened.add(dependent)
                 if dependent not in self.changeset.results:  # otherwise the change itself says what it gets
                     self.rerun.add(dependent)
+
+    def plan_followers(self) -> None:
+        """Start the nodes again whose work rests on a result that the change sets or discards."""
+        if self.changeset.intent.reruns_below:
+            self._start_again(followers_of(self.new, self.changeset.results.keys(), self.record_of))
 
     def plan_notes(self) -> None:
         """Restart or rerun the nodes that must read their changed notes. Refuse a note that would never be read."""
@@ -322,6 +328,21 @@ class _Planner:
             refusals=tuple(refusals),
             reopened=implied_reruns,  # not `self.reopened`: this field lists only what the change did not ask for
         )
+
+
+def followers_of(dag: Dag, names: Collection[str], record_of: RecordOf) -> set[str]:
+    """Return the started nodes that run again when some nodes above them get other results.
+
+    A value set by hand stays, as does the result of a node with side effects, and whatever rests on those alone.
+    """
+    roots = [name for name in names if name in dag]
+    kept_nodes = {name for name in dag.below(*roots) if _stays(dag.nodes[name], record_of(name))}
+    below = dag.below(*roots, without=kept_nodes)
+    return {name for name in below if name not in names and _has_started(record_of(name))}
+
+
+def _stays(spec: NodeSpec, record: NodeRecord | None) -> bool:
+    return is_set_by_hand(record) or (spec.effects and _has_result(record))
 
 
 def revived_nodes(new: Dag, changeset: Changeset, record_of: RecordOf, renewed_nodes: Iterable[str]) -> set[str]:

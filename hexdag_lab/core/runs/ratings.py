@@ -58,7 +58,7 @@ class CaseCheck:
         passed: None if it is not checked.
         is_judge: Whether the test has called a model.
         is_postponed: Whether the reason may pass, as a lack of money does.
-        lacks_verdict: Whether it has passed only because the test's answer is a dict or an object without `passed`.
+        lacks_verdict: Whether a release up to 0.11 has passed it, although the test's answer had no verdict.
     """
 
     passed: bool | None
@@ -80,7 +80,6 @@ class CheckColumn(NamedTuple):
         marks: One byte for each case, by its number, because a queue keeps them all in memory.
         reasons: Why cases fail or are not checked, by their numbers as text.
         done_before: How many cases were done when the test was added.
-        lacks_verdict: Whether any of its answers did.
     """
 
     test: CheckFunction
@@ -88,7 +87,6 @@ class CheckColumn(NamedTuple):
     reasons: LayeredMap[str] = LayeredMap({})
     is_judge: bool = False
     done_before: int = 0
-    lacks_verdict: bool = False
 
     @property
     def label(self) -> str:
@@ -123,13 +121,7 @@ class CheckColumn(NamedTuple):
         # None removes the reason of an earlier result.
         reasons = self.reasons.update({str(number): check.why or None for number, check in checks.items()})
         is_judge = self.is_judge or any(check.is_judge for check in checks.values())
-        lacks_verdict = self.lacks_verdict or any(check.lacks_verdict for check in checks.values())
-        return self._replace(marks=bytes(marks), reasons=reasons, is_judge=is_judge, lacks_verdict=lacks_verdict)
-
-
-def describe_missing_verdict(test: str) -> str:
-    problem = f"The test {test} returns a dict or an object without `pass` or `passed`, which always passes"
-    return f"{problem}; let it return (ok, reason), or add that field."
+        return self._replace(marks=bytes(marks), reasons=reasons, is_judge=is_judge)
 
 
 check_nested(CaseCheck, CheckFunction, Rating)

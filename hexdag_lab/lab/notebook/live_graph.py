@@ -154,7 +154,8 @@ def edit_status(state: RunState, proposal: Proposal) -> str:
         return f"{proposal.id} is applied"
     if proposal.state is ProposalState.SUPERSEDED:
         return f"{proposal.id} is superseded: {proposal.why}"
-    status = f"{proposal.id} is {proposal.state}, so the graph is unchanged: {proposal.why}{_advice(state, proposal)}"
+    outcome = f"{proposal.state}, so the graph is unchanged" if proposal.changes_graph else proposal.state
+    status = f"{proposal.id} is {outcome}: {proposal.why}{_advice(state, proposal)}"
     for ballot in proposal.ballots:
         if ballot.choice in OBJECTIONS and ballot.reason:
             status += safe_line(f"; {ballot.voter} says “{masked_words(ballot.reason)}”")

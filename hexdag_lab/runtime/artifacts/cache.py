@@ -9,12 +9,15 @@ from __future__ import annotations
 import asyncio
 import json
 import logging
+import os
+from collections.abc import Mapping
 from typing import Any
 
 from hexdag_lab.core.base.serial import dumps, loads
 from hexdag_lab.core.machine.effects import Index
 from hexdag_lab.core.machine.events import NodeKept, NodeSucceeded
 from hexdag_lab.core.runs.files import LabLocation
+from hexdag_lab.core.runs.pinned import changed_variable
 from hexdag_lab.core.runs.reuse import Found, Made, Recipe
 from hexdag_lab.ports import Store
 from hexdag_lab.runtime.journal import store_schema
@@ -57,12 +60,15 @@ class Cache:
     def __init__(self, store: Store, journal: Journal, shipping: Shipping, site: LabLocation) -> None:
         self._store, self._journal, self._shipping, self._site = store, journal, shipping, site
 
-    async def find(self, node: str, key: str, first: str = "", *, folder: str = "") -> Found:
+    async def find(
+        self, node: str, key: str, first: str = "", *, folder: str = "", environment: Mapping[str, str] = os.environ
+    ) -> Found:
         """A stored result by its action key. On a miss, the inputs of the node's last result, if known.
 
-        `first` is the key under the first scheme of digests: see `_entry`. `folder` is the run's working directory."""
+        `first` is the key under the first scheme of digests: see `_entry`. `folder` and `environment` are the run's."""
         try:
-            return await self._found(node, key, first, folder) or Found(node, key, None, *await self._before(node))
+            found = await self._found(node, key, first, folder, environment)
+            return found or Found(node, key, None, *await self._before(node))
         except Exception as error:  # the cache is optional, so the node runs instead
             _log.warning("the cached result of %s cannot be used, so the node runs: %s", node, error)
             return Found(node, key)
@@ -83,7 +89,9 @@ class Cache:
                 return row
         return None
 
-    async def _found(self, wanted: str, key: str, first: str, folder: str) -> Found | None:
+    async def _found(
+        self, wanted: str, key: str, first: str, folder: str, environment: Mapping[str, str]
+    ) -> Found | None:
         """Looks up a cached result whose run, value and files are still valid; None on a miss."""
         row = await self._entry(key, first)
         if row is None:
@@ -97,6 +105,8 @@ class Cache:
         if event is None or event.node != node:
             return None
         files = loads(row["files"]) if "files" in row else None
+        if files is not None and (variable := changed_variable(files.variables, environment)):
+            return Found(wanted, key, changed_file=variable)
         if files is not None and files.stamps:
             changed = await asyncio.to_thread(Disk(self._site).change_for_reuse, files, folder or working_directory())
             if changed:

@@ -13,7 +13,7 @@ import pickle
 import socket
 import time
 import zlib
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from typing import NamedTuple
@@ -217,6 +217,11 @@ class RunSurroundings:
     def directory(self, run: str) -> str:
         """Return the working directory of a run on this machine; empty if it has none."""
         return self._directories.get(run, "")
+
+    def environment(self, run: str) -> Mapping[str, str]:
+        """Return the environment variables of the program that has shared its surroundings with a run."""
+        latest = self._latest.get(run)
+        return os.environ if latest is None else latest.environment
 
     def add(self, run: str, notice: RunNotice) -> None:
         """Keep a notice for the holder of a run, unless it has one with that key."""

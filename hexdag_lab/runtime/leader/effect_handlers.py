@@ -203,11 +203,11 @@ class EffectHandlers:
 
     async def _look_up(self, run: str, effect: ef.LookUp) -> None:
         await self._surroundings.update(run)
-        folder = self._surroundings.directory(run)
-        sought = zip(effect.sought, effect.first, strict=True)
-        found = await asyncio.gather(
-            *(self._cache.find(node, key, first, folder=folder) for (node, key), first in sought)
+        find = partial(
+            self._cache.find, folder=self._surroundings.directory(run), environment=self._surroundings.environment(run)
         )
+        sought = zip(effect.sought, effect.first, strict=True)
+        found = await asyncio.gather(*(find(node, key, first) for (node, key), first in sought))
         self._put(run, ms.LookedUp(time.time(), tuple(found)))
 
     async def _submit_test(self, task: Task, state: RunState) -> None:

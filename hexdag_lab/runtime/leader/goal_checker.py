@@ -26,7 +26,6 @@ from hexdag_lab.worker.queues import goal_answers, grading
 from .case_checks import LiveStates, SendCommand, grading_context
 
 RETRY_SECONDS = 1.0  #: until an answer is sent again that the store has not taken
-NO_VERDICT = "it has returned a dict or an object without `pass` or `passed`; let it return (ok, reason)"
 _log = logging.getLogger(__name__)
 
 
@@ -81,8 +80,6 @@ class GoalChecker:
         context = context._replace(max_reason=MAX_GOAL_REASON, read_answer=goal_answers.read_goal_answer)
         is_private = any(is_hidden(state.nodes[name]) for names in nodes.values() for name in names)
         answer = grading.call_test(done_when.name, partial(function, **arguments), context, is_private=is_private)
-        if answer.lacks_verdict:  # {"met": False} must not pass
-            return answer_for(state, None, f"{done_when.name} has no answer: {NO_VERDICT}")
         if answer.passed is None:
             reason = f"{done_when.name} has no answer: {answer.why}"
             return answer_for(state, None, reason, is_postponed=answer.is_postponed)

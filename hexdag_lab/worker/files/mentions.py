@@ -40,6 +40,8 @@ _CHANGES_ROWS = re.compile(r"\s*(insert|update|delete|create|drop|alter|replace)
 _KNOWN_PACKAGES = {"matplotlib", "numpy", "pandas", "polars", "scipy", "seaborn", "sklearn", "statsmodels"}
 _KNOWN_PACKAGES |= sys.stdlib_module_names - {"concurrent", "ctypes", "importlib", "multiprocessing", "subprocess"}
 _NATIVE_READER = re.compile(r"(read|scan)_.*|sql|execute|collect|to_table|HDFStore|system|popen")
+_READS_ENVIRONMENT = re.compile("^(environ|getenv)$", re.MULTILINE)
+_VARIABLE = re.compile(r"[A-Za-z_]\w{0,99}", re.ASCII)
 _TOKEN = re.compile(r"""'([^'\n]+)'|"([^"\n]+)"|([^\s'"<>|;=(),]+)""")
 
 
@@ -55,6 +57,7 @@ class Mentions(NamedTuple):
         opens: It calls a function that is known to read files.
         tests: It tests whether a file exists.
         writes: It may write files in a way that cannot be observed.
+        variables: Strings that may name environment variables, if it reads any.
     """
 
     texts: frozenset[str] = frozenset()
@@ -65,6 +68,7 @@ class Mentions(NamedTuple):
     opens: bool = False
     tests: bool = False
     writes: bool = False
+    variables: frozenset[str] = frozenset()
 
 
 def mentions_of(fn: Any, arguments: Mapping[str, Any]) -> Mentions:
@@ -143,8 +147,13 @@ def _of_code(fn: Any) -> Mentions:
         opens=bool(_OPENS.search(names)),
         tests=tests,
         writes=has_sql or bool(_WRITES.search(names)),
+        variables=_variables_among(values) if _READS_ENVIRONMENT.search(names) else frozenset(),
     )
     return _with_values(mentions, reached) if mentions.reads else mentions
+
+
+def _variables_among(values: Iterable[Any]) -> frozenset[str]:
+    return frozenset(value for value in values if type(value) is str and _VARIABLE.fullmatch(value))
 
 
 def _is_searched(value: Any) -> bool:

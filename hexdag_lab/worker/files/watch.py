@@ -13,12 +13,14 @@ import socket
 import time
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import replace
 from itertools import islice
 from stat import S_ISDIR, S_ISREG
 from typing import Any
 
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.files import NO_FILES, PATTERNS, Files, Stamp, StampKind
+from hexdag_lab.core.runs.pinned import variable_digest
 from hexdag_lab.core.runs.surroundings import RunNotice
 
 from .audit_hook import Accesses, current_accesses
@@ -37,6 +39,7 @@ from .stamps import (
 )
 
 MOST_JOINED = 2000  #: paths that are put together from the folders, names and endings that a function mentions
+MOST_VARIABLES = 100  #: of the environment, for one result
 _ENDING = re.compile(r"\.\w{1,10}")
 _FILE_NAME = re.compile(r"[^\s{}%*]*\w\.[A-Za-z]\w{0,9}")
 _NO_MENTIONS = Mentions()
@@ -235,11 +238,18 @@ class CallWatch(Accesses):
 
 
 class Watch(CallWatch):
-    """The watch of a node's attempt. Ask it for `files` afterwards."""
+    """The watch of a node's attempt. Ask it for `files` afterwards.
 
-    def __init__(self, task: Task, warn: Callable[[RunNotice], None], *, own_process: bool) -> None:
+    `environment` is that of the user's program, if the attempt gets it. A cluster's own variables are not watched."""
+
+    def __init__(
+        self, task: Task, warn: Callable[[RunNotice], None], *, own_process: bool,
+        environment: Mapping[str, str] | None = None,
+    ) -> None:  # fmt: skip
         super().__init__(task.files, own_process=own_process)
         self._task, self._warn, self._failed = task, warn, False
+        self._environment = environment
+        self._variables: dict[str, str | None] = {}  # before the call
         self.sandbox_files: Files | None = NO_FILES  #: what the code of an agent that computes has read
 
     def expect(self, fn: Any, arguments: Mapping[str, Any]) -> None:
@@ -248,9 +258,21 @@ class Watch(CallWatch):
             super().expect(fn, arguments)
         except Exception:  # the user's values may raise anything
             self._fail()
+        if (environment := self._environment) is not None:
+            # Most texts in lower case are no variables, so those count only if they are set.
+            names = sorted(name for name in self._mentions.variables if name.isupper() or name in environment)
+            self._variables = {name: environment.get(name) for name in names[:MOST_VARIABLES]}
 
     def files(self) -> Files | None:
-        """The files that the attempt has read; None if they cannot be watched."""
+        """The files and environment variables that the attempt has read; None if its files cannot be watched."""
+        files = self._read_files()
+        # A variable that the node or its `setup=` has set is no input.
+        given = {name: value for name, value in self._variables.items() if os.environ.get(name) == value}
+        digests = ((name, variable_digest(name, value)) for name, value in given.items())
+        variables = tuple((name, digest) for name, digest in digests if digest is not None)
+        return replace(files, variables=variables) if files is not None and variables else files
+
+    def _read_files(self) -> Files | None:
         if self._task.computation is not None and self._task.failure is None:
             # What this process has read for such a node only serves the sandbox and the model.
             return with_declared_files(self._task, self.sandbox_files)

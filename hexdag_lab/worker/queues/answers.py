@@ -33,9 +33,10 @@ def read_answer(answer: Any) -> CaseCheck:
         raise SchemaError(f"{text}. Its reason: {why}" if why else text)
     if isinstance(verdict, str) and (failing := _FAILING_TEXT.match(verdict)):
         return CaseCheck(False, why or failing["reason"].strip())
+    if _is_record(verdict) and verdict:  # Python calls {"ok": False} true
+        raise SchemaError("it has returned a dict or an object without `pass` or `passed`; let it return (ok, reason)")
     if verdict:
-        # It has no reason, which a queue would keep in memory for each of its cases.
-        return CaseCheck(True, lacks_verdict=_is_record(verdict))
+        return CaseCheck(True)  # without its reason, which a queue would keep in memory for each of its cases
     return CaseCheck(False, why)
 
 

@@ -90,7 +90,6 @@ def grade(
         actions=tuple(call.for_diff() for call in run.actions),
         results=FrozenDict({stage: digest_of(result) for stage, result in results.items()}),
         result_facts=digest_of(strip_wording(results)),
-        without_verdict=tuple(name for name, check in checks.items() if check.lacks_verdict),
         messages=len(run.messages),
     )
 

@@ -56,8 +56,7 @@ def execute_watched(
         joins: Whether this attempt joins such a shared slot, in which others are already running.
         wanted: The process settings of the user's program, if this worker has applied them.
     """
-    if task.computation is not None:
-        services = services._replace(surroundings=wanted)  # for its sandbox
+    services = services._replace(surroundings=wanted)
     watch = _ProcessWatch(task, send, services, alone=alone, joins=joins, wanted=wanted)
     if task.is_in_test:  # a test of a proposal on past cases must not change the globals that real cases use
         scope = f"{scope} in tests"

@@ -162,14 +162,11 @@ def test_a_cancelled_run_can_be_taken_up_again():
     assert lab.state.status == "SUCCEEDED"
 
 
-def test_what_rests_on_a_result_that_is_made_again_is_stale_until_it_runs_again():
+def test_what_rests_on_a_result_that_is_made_again_runs_again():
     lab = rested()
     lab.propose("p1", rerun(lab.state, ["fit"]))
-    lab.runs("fit")
-    assert stale(lab.state) == {"report": "its input fit ran again"}
-    assert lab.state.nodes["report"].started == 1
-    lab.propose("p2", rerun_stale(lab.state))
-    lab.runs("report")
+    lab.runs("fit", "report")
+    assert lab.state.nodes["report"].started == 2
     assert stale(lab.state) == {}
     with pytest.raises(Refused, match="nothing in run r is stale"):
         rerun_stale(lab.state)
@@ -202,11 +199,11 @@ def test_a_result_that_somebody_sets_lets_what_was_blocked_go_on():
     assert lab.task("report").inputs[0].kept == result("mine")
 
 
-def test_a_result_that_is_set_leaves_those_below_stale_and_stops_those_that_run():
+def test_a_result_that_is_set_starts_those_below_again_whether_they_run_or_have_finished():
     lab = rested("load > fit, load > check", "load", "fit")
     lab.begins("check")
     lab.propose("p1", set_by_hand(lab.state, "load", result("mine"), "ada", ""))
-    assert stale(lab.state) == {"fit": "its input load was set by ada"}
+    assert (stale(lab.state), lab.state.proposals["p1"].effect.rerun) == ({}, ("fit",))
     assert lab.state.proposals["p1"].effect.restart == ("check",)
     lab.runs("check")
     assert lab.task("check").inputs[0].kept == result("mine")
@@ -219,6 +216,7 @@ def test_going_back_restores_graph_and_results_and_runs_nothing():
     lab.propose("p2", lab.change().add_node(spec("plot").after("fit")))
     lab.runs("plot")
     lab.propose("p3", set_by_hand(lab.state, "load", result("mine"), "ada", ""))
+    lab.runs("fit", "report", "plot")
     seen = len(lab.events)
     lab.propose("p4", reverted(lab.state, 1))
     assert lab.state.dag == lab.state.versions[0].dag
@@ -441,6 +439,7 @@ def test_a_value_that_is_set_stays_when_its_inputs_run_again_and_only_the_node_i
     else:
         lab.runs("load", "clean", "plot", "fit")
         lab.propose("p0", set_(lab, "clean"))
+        lab.runs("fit")
     fits = lab.state.nodes["fit"].started
     lab.propose("p1", lab.change().replace_node("load", spec("load", "2"), finished="rerun"))
     lab.runs("load", "plot")
@@ -460,8 +459,9 @@ def test_a_value_that_is_set_stays_when_its_inputs_run_again_and_only_the_node_i
 def test_what_is_stale_runs_again_up_to_a_value_that_is_set():
     lab = rested("load > clean > fit", "load", "clean", "fit")
     lab.propose("p1", set_(lab, "clean"))
+    lab.runs("fit")
     lab.propose("p2", lab.change().replace_node("load", spec("load", "2"), finished="keep"))
-    assert set(rerun_stale(lab.state).results) == {"load", "fit"}
+    assert set(rerun_stale(lab.state).results) == {"load"}
 
 
 def large(dag="load > fit"):

@@ -437,12 +437,10 @@ def test_in_waves_it_is_the_same() -> None:
     assert lab.state.status == "SUCCEEDED"
 
 
-def test_a_node_that_somebody_runs_again_does_so_and_what_is_stale_looks_first() -> None:
+def test_a_node_that_somebody_runs_again_does_so_and_the_nodes_below_look_first() -> None:
     lab = busy("load > clean > fit, slow")
     lab.changes("p1", other_results.rerun(lab.state, ["load"]))
     lab.does("load")
     assert (lab.state.nodes["load"].fence, lab.why_run("load")) == (2, "it was asked to run again")
-    assert set(other_results.stale(lab.state)) == {"clean"}
-    lab.changes("p2", other_results.rerun_stale(lab.state))
     assert other_results.stale(lab.state) == {}
     assert [lab.state.nodes[name].fence for name in ("clean", "fit")] == [1, 1], "load gave the same"

@@ -381,10 +381,10 @@ def test_the_first_live_gives_the_run_its_options_also_during_a_question(asking)
     assert history(asking) == before
 
 
-def test_only_the_first_live_can_choose_the_policy(asking):
+def test_only_the_first_live_can_choose_the_policy_without_a_vote(asking):
     asking.cells(TOTAL, "total.result()", "lab.live(policy=hx.HumanApproval())")
     restart(asking, "sales = [1, 2, 3]", TOTAL)
-    with pytest.warns(UserWarning, match="ignores policy="):
+    with pytest.warns(UserWarning, match="keeps its earlier policy="):
         asking.cell("run = lab.live(policy='solo')")
     assert asking.get("run.state.policy") == hx.HumanApproval()
 

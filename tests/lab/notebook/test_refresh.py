@@ -55,7 +55,7 @@ def test_each_way_to_read_an_outdated_value_warns_with_cause_and_fix(rated, read
 
 def test_a_warning_points_to_the_users_line_also_without_a_notebook():
     with hx.Lab(pool="inline", store="memory://") as lab:
-        run = lab.start(hx.Dag.of(hx.NodeSpec("one", lambda: 1), hx.NodeSpec("two", lambda one: 2)))
+        run = lab.start(hx.Dag.of(hx.NodeSpec("one", lambda: 1), hx.NodeSpec("two", lambda one: 2, effects=True)))
         run.wait(20), run.set_result("one", 5).wait(20)
         with pytest.warns(hx.StaleWarning, match=r"two is outdated \(its input one was set by") as warned:
             run.result("two")

@@ -78,8 +78,9 @@ def test_limits_are_checked(run, terms):
 
 
 def test_a_stale_or_failed_baseline_is_refused(run):
-    run.set_result("rows", [1.0] * 60).wait(30)
-    with pytest.raises(hx.Refused, match=r"features is outdated.*run_stale"):
+    other_rows = hx.NodeSpec("rows", lambda: [1.0] * 60)
+    run.propose(hx.Changeset.on(run.dag).replace_node("rows", other_rows, finished="keep")).wait(30)
+    with pytest.raises(hx.Refused, match=r" is outdated.*run_stale"):
         improved(run)
     run.set_params("valid", {"rows_count": 99}).wait(30)
     run.run_stale()

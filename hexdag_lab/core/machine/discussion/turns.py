@@ -13,7 +13,7 @@ from hexdag_lab.core.machine import effects as ef
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.case_tests import review as case_review
-from hexdag_lab.core.machine.proposals import apply_proposal, signatures
+from hexdag_lab.core.machine.proposals import apply_proposal, run_options, signatures
 from hexdag_lab.core.machine.proposals import conflicts as proposal_conflicts
 from hexdag_lab.core.machine.proposals import proposals as proposal_rules
 from hexdag_lab.core.machine.proposals.lineage import (
@@ -70,6 +70,18 @@ def tell(step: Step, m: ms.TellAgent) -> None:
     said = {"by": m.by, "text": m.text, "via": m.via, "proof": m.proof}
     step.emit(ev.TurnBegan, agent=m.agent, occasion="message", replaces=replaces, briefs_tasks=True, **said)
     return step.reply(step.state.seq)
+
+
+def tell_of_new_goal(step: Step, before: RunState) -> None:
+    """Send the planners a run's goal if a proposal has just changed it."""
+    state = step.state
+    if state.discussion.goal == before.discussion.goal:
+        return
+    by = state.proposals[state.earlier_rules[-1].proposal].by
+    text = run_options.goal_message(state.discussion.goal)
+    for name in planners(state):
+        replaces = _unfinished_proposal(state, name)
+        step.emit(ev.TurnBegan, agent=name, occasion="message", replaces=replaces, briefs_tasks=True, by=by, text=text)
 
 
 def may_tell(state: RunState, name: str) -> bool:

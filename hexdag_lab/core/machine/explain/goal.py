@@ -9,6 +9,7 @@ from hexdag_lab.core.machine.discussion.turns import planners
 from hexdag_lab.core.machine.execution.attempts import awaits_goal_check
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.goal_check import RESULT, GoalCheck
+from hexdag_lab.core.runs.run import RunStatus
 
 from .outdated import outdated
 from .turns import turn_outcome
@@ -52,8 +53,19 @@ def present_check(state: RunState) -> GoalCheck | None:
     return check
 
 
+def has_missed_goal(state: RunState) -> bool:
+    """Whether `done_when` has said no to the present results, and no change is on its way that might mend them."""
+    check = present_check(state)
+    is_repair_open = state.discussion.open or any(proposal.changes_graph for proposal in state.open_proposals())
+    return check is not None and check.met is False and not is_repair_open
+
+
+def is_success(state: RunState) -> bool:
+    return state.status is RunStatus.SUCCEEDED and not has_missed_goal(state)
+
+
 def unmet_goal(state: RunState) -> list[str]:
-    """The warning for a run whose present version does not meet its goal, or could not be checked."""
+    """What to say of a run whose present version does not meet its goal, or could not be checked."""
     check = present_check(state)
     if check is None or check.met:
         return []

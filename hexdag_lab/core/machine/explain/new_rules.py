@@ -5,12 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.wording import listed
 from hexdag_lab.core.dag.catalog import HIGH
+from hexdag_lab.core.machine.budget.limits import describe_amount
+from hexdag_lab.core.machine.proposals import run_options
 from hexdag_lab.core.machine.proposals.deciders import SayChange, absent_owners, say_changes, who_loses_a_say
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
-from hexdag_lab.core.proposals.rules import QueueRules
+from hexdag_lab.core.proposals.rules import NewRules, QueueRules
 from hexdag_lab.core.votes.policies.custom import OwnPolicy
 from hexdag_lab.core.votes.policies.people import Owners
 from hexdag_lab.core.votes.policy import Both, Either, Policy
@@ -34,7 +37,7 @@ def rules_alert(state: RunState, proposal: Proposal) -> Alert | None:
     if proposal.by in gainers:
         lines.append(f"{proposal.by} has proposed this, and gains a say by it.")
     lines += _describe_policies(state, old, new)
-    operations = list(_describe_operations(old, new))
+    operations = [*_describe_options(state, proposal.new_rules), *_describe_operations(old, new)]
     lines = [*lines, *operations] if changes else [*operations, *lines]
     if not proposal.terminal and (old.policy, old.tool_policy) != (new.policy, new.tool_policy):
         lines.append("Open requests go to the new deciders, and are voted on afresh.")
@@ -67,7 +70,7 @@ def _describe_policies(state: RunState, old: QueueRules, new: QueueRules) -> Ite
         yield f"{option} before: {_spell(before)}"
         yield f"{option} after: {_spell(after)}"
         if absent := absent_owners(state, after):
-            yield f"It names {listed(absent)}, who cannot vote in this queue now."
+            yield f"It names {listed(absent)}, who cannot vote here now."
 
 
 def _spell(policy: Policy) -> str:
@@ -81,6 +84,17 @@ def _spell(policy: Policy) -> str:
     if isinstance(policy, OwnPolicy):
         return f"{policy.name}, whose code this card cannot show"
     return repr(policy)
+
+
+def _describe_options(state: RunState, new: NewRules) -> Iterator[str]:
+    if new.goal is not None:
+        yield f"The goal becomes: {masked_words(new.goal)}"
+    if new.budget is not None:
+        limits = run_options.with_raises(state, new.budget)
+        text = "The budget is lifted" if limits.empty else f"The budget becomes {describe_amount(state, limits)}"
+        yield f"{text}." if limits == new.budget else f"{text}, with the approved raises."
+    if new.allow is not None:
+        yield f"The dry run really sends its requests to {listed(new.allow) or 'no host'}."
 
 
 def _describe_operations(old: QueueRules, new: QueueRules) -> Iterator[str]:

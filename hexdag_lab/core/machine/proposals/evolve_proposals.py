@@ -12,6 +12,7 @@ from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.renaming import renamed
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.discussion.evolve_turns import with_failure, without_failure
+from hexdag_lab.core.machine.proposals import run_options
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import TERMINAL, Proposal, ProposalState
 from hexdag_lab.core.proposals.rules import ReplacedRules
@@ -293,7 +294,7 @@ def rules_changed(state: RunState, event: ev.RulesChanged) -> RunState:
     tools = state.tools
     if rules.tool_policy != state.tool_policy:  # an answer for all calls was given by an earlier decider
         tools = tools._replace(vote=ToolVote(rules.tool_policy), done_for_all=FrozenDict())
-    return state._replace(
+    return run_options.with_options(state, new, event.at)._replace(
         policy=rules.policy,
         tools=tools,
         operations=rules.operations,

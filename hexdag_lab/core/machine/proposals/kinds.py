@@ -29,7 +29,7 @@ from hexdag_lab.core.studies.terms import StudyExtension, StudyTerms
 from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.core.votes.policy import Electorate
 
-from . import answers
+from . import answers, run_options
 from .apply_proposal import apply_change, checks_that_bind, reject_since_vote, relieve, still_awaited_nodes, voters
 from .checks import cap_checks, examine
 from .deciders import rule_checks, say_changes, who_loses_a_say
@@ -201,19 +201,27 @@ class _RuleChange(_WithoutVersion):
     new: NewRules
 
     def facts(self, state: RunState) -> tuple[Check, ...]:
-        return rule_checks(state, self.new)
+        # Like `lab.start`, `lab.live` takes a policy whose voters have yet to join.
+        return () if state.queue is None else rule_checks(state, self.new)
 
     def check(self, state: RunState) -> Proposal | None:
-        return None if state.rules.after(self.new) == state.rules else super().check(state)
+        has_them = state.rules.after(self.new) == state.rules and not self.new.has_run_options
+        return None if has_them else super().check(state)
 
     def electorate(self, state: RunState) -> Electorate:
-        return electorate_of_rules(state, self.proposal)
+        if state.queue is not None:
+            return electorate_of_rules(state, self.proposal)
+        cost = run_options.added_money(state, self.new)
+        electorate = plain_electorate(state, self.proposal)
+        return replace(electorate, touches=tuple(sorted(state.dag.nodes)), cost=cost, raises_cost=cost > 0)
 
     def carry_out(self, step: Step, by: str) -> None:
         state = step.state
         losers = who_loses_a_say(say_changes(state, state.rules, state.rules.after(self.new)))
         people = tuple(name for name in losers if name in state.seats and state.seats[name].human)
         step.emit(ev.RulesChanged, proposal=self.proposal.id, lost_say=people)
+        if self.new.budget is not None:  # if it is still too small, the run pauses and asks again
+            relieve(step, by, f"{self.proposal.id} has set another budget")
 
 
 @dataclass(frozen=True)

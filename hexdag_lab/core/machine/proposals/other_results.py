@@ -16,6 +16,7 @@ from hexdag_lab.core.dag.reloads import undoing
 from hexdag_lab.core.machine.execution.old_inputs import restored_inputs
 from hexdag_lab.core.machine.execution.pruning import is_pruned, needs_pruned, to_make_again
 from hexdag_lab.core.machine.state import RunState, Version
+from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.runs.inputs import differing, readers
 from hexdag_lab.core.runs.run import NodeRecord, NodeState, Outcome, is_set_by_hand
 from hexdag_lab.core.runs.value import ValueRef
@@ -137,6 +138,13 @@ def rerun_stale(state: RunState) -> Changeset:
     if not names:
         raise Refused(f"nothing in run {state.run} is stale", rule="nothing-stale", fix="see run.stale")
     return rerun(state, names | _resting_on(state, names))
+
+
+def has_renewed_all(state: RunState, proposal: Proposal) -> bool:
+    """Whether an applied proposal has run nodes below its own again, so that `rerun_stale` has nothing left to do."""
+    change, effect = proposal.changeset, proposal.effect
+    has_followers = effect is not None and not change.results.keys() >= {*effect.rerun, *effect.restart}
+    return change.intent.reruns_below and has_followers and not stale(state)
 
 
 def _resting_on(state: RunState, names: set[str]) -> set[str]:

@@ -47,7 +47,7 @@ from hexdag_lab.core.votes.policies.for_answers import is_asked
 from hexdag_lab.core.votes.policies.people import deadline_of, opinion_of
 from hexdag_lab.core.votes.policy import Electorate, Verdict
 
-from . import answers, call_ballots, signatures
+from . import answers, call_ballots, run_options, signatures
 from .advice import may_advise, record_advice, with_reviews
 from .agent_suspension import suspend
 from .apply_proposal import (
@@ -94,7 +94,9 @@ def propose(step: Step, message: ms.Propose) -> None:
     if message.id in state.proposals:  # the command is sent again after a lost reply, or the id is taken
         return step.reply(_reply_to_known_id(message, state.proposals[message.id]))
     # A run that rests still takes other proposals, such as a change of its graph. A finished run takes none.
-    needs_active_run = isinstance(message.steers, Move | End | NewRules)
+    needs_active_run = isinstance(message.steers, Move | End) or (
+        isinstance(message.steers, NewRules) and state.queue is not None
+    )
     if state.finished or (needs_active_run and state.resting):
         return step.reply(at_rest(state))  # a refusal that says how to continue the run
     base_version = state.version_of(message.changeset.base)  # an older version is fine; the change is rebased later
@@ -220,6 +222,9 @@ def _with_intent(state: RunState, proposal: Proposal, seat: Seat, turn: AgentTur
     # An agent's new edge into a finished node reruns that node. A person's edge does so only with `finished="rerun"`.
     if change.edges and not seat.human:
         change = change.with_intent(reruns_targets=True)
+    # A revert restores the results below as well, and a notebook has worked out which of them may run unasked.
+    if change.results and not (change.intent.is_revert or proposal.follows or proposal.is_answer):
+        change = change.with_intent(reruns_below=True)
     # If a new edge was rejected because its target had started during the vote, the revision may interrupt the target.
     if came_too_late(revised_proposal):
         change = change.with_intent(interrupts_targets=True)
@@ -364,15 +369,18 @@ def _refusal_of_steering_or_budget(state: RunState, message: ms.Propose) -> Refu
         text = "one proposal cannot both steer a run and change its graph or budget"
         return Refused(text, rule="steer", fix="propose one after the other")
     if isinstance(message.steers, NewRules):
-        return _unfit_rules(state, message.steers)
+        return _unfit_rules(state, message.steers, message.by)
     if message.raises is not None:
         return _why_no_raise(state.budget or Budget(), message.raises, is_only_change=message.changeset.empty)
     return None
 
 
-def _unfit_rules(state: RunState, rules: NewRules) -> Refused | None:
+def _unfit_rules(state: RunState, rules: NewRules, by: str) -> Refused | None:
     if state.queue is None:
-        return Refused("only the rules of a queue can change", rule="queue", fix="start another run with these rules")
+        return run_options.refusal_of(state, rules, by)
+    if rules.has_run_options:
+        fix = "propose only its policies or its catalog"
+        return Refused("the goal, budget and hosts of a queue are not among its rules", rule="queue", fix=fix)
     refusals = (Refused(check.message, rule=check.rule, fix=check.fix) for check in rule_checks(state, rules))
     return next(refusals, None)
 

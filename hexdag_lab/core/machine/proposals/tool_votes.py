@@ -47,8 +47,9 @@ def set_tool_policy(step: Step, m: ms.SetToolPolicy) -> None:
     state = step.state
     by_one_person = (OwnerDecides(), HumanApproval(), solo(), pair())
     may_change = m.by == state.owner and state.tool_policy in by_one_person and m.tool_policy in by_one_person
-    # Once the rules have been voted on, a cell that runs again must not bring its own back.
-    if may_change and not state.earlier_rules and not state.finished and m.tool_policy != state.tool_policy:
+    # Once a queue's rules have been voted on, a cell that runs again must not bring its own back.
+    is_voted_on = state.queue is not None and bool(state.earlier_rules)
+    if may_change and not is_voted_on and not state.finished and m.tool_policy != state.tool_policy:
         step.emit(ev.ToolPolicySet, tool_policy=m.tool_policy, by=m.by)
     step.reply(step.state.tool_policy == m.tool_policy)
 

@@ -47,6 +47,7 @@ def _digest(state: RunState, wire: Wire, first: bool) -> str:
     spec = under_first_scheme(spec) if first else spec
     done = f"{state.run}/{wire.up}#{up.fence}" if spec.effects else spec_key(spec).hex()
     read = "".join(f" {stamp.digest}" for stamp in up.files.stamps) if up.files and not first else ""
+    read += "".join(f" {name}={digest}" for name, digest in up.files.variables) if up.files and not first else ""
     return sha256(f"{done} {found}{read}".encode()).hexdigest()
 
 

@@ -73,7 +73,6 @@ def test_the_error_for_a_lost_column_leads_to_a_repair_whose_tries_see_the_new_t
     run = lab.start(hx.Dag.of(sales, question(retries=1)))
     run.wait(120)
     run.set_result("sales", sales_of(4, 5).rename(columns={"units": "pieces"}))
-    run.run_stale()
     with pytest.raises(hx.RunFailed, match="KeyError") as failed:
         run.wait(120)
     assert len(server.asked) == 3

@@ -26,7 +26,6 @@ def test_the_note_of_the_header_repairs_a_failed_answer_and_is_not_offered_for_o
         run.wait(120)
     assert header(run.state, {})["failed_answers"] == []
     run.set_result("sales", sales_of(4, 5).rename(columns={"units": "pieces"}))
-    run.run_stale()
     with pytest.raises(hx.RunFailed):
         run.wait(120)
     (note,) = header(run.state, {}, lab.owner.id)["failed_answers"]

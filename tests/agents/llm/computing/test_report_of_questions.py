@@ -28,7 +28,6 @@ def test_each_question_has_its_answer_and_words_for_earlier_data_are_marked(lab,
     assert_in_order(text_of(page), *parts, "approved by reviewer", "def a_double(answer)")
     assert "Written for earlier data" not in text_of(page)
     run.set_result("sales", sales_of(4, 5))
-    run.run_stale()
     run.wait(120)
     assert text_of(run.report(tmp_path / "report.html").read_text("utf-8")).count("Written for earlier data") == 2
 
