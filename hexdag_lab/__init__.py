@@ -26,6 +26,7 @@ if TYPE_CHECKING:
         DagError,
         DuplicateNode,
         FrozenNode,
+        GoalNotMet,
         HexdagError,
         InvalidAnswer,
         InvalidName,
@@ -108,6 +109,7 @@ __all__ = [
     "FeatureFinder",
     "Finding",
     "FrozenNode",
+    "GoalNotMet",
     "HexdagError",
     "HumanAgent",
     "HumanApproval",
@@ -186,7 +188,7 @@ _NAMES = {
     ".agents.models.config": "Endpoint",
     ".agents.python_source": "python_source",
     ".core.base.errors": (
-        "AlreadyDecided CycleError DagError DuplicateNode FrozenNode HexdagError InvalidAnswer InvalidName "
+        "AlreadyDecided CycleError DagError DuplicateNode FrozenNode GoalNotMet HexdagError InvalidAnswer InvalidName "
         "LabInUse NoRetry NotAllowed NotFinished PoolUnavailable Refused RunFailed SchemaError "
         "StaleBase StaleWarning StoreUnavailable TypeMismatch UnboundParameter UnknownNode WouldBlock "
     ),

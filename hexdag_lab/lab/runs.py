@@ -244,7 +244,7 @@ def _input_keys(state: RunState) -> dict[str, list[str]]:
 
 def _how_to_give(state: RunState, name: str) -> str:
     if name in state.dag:
-        return f"that is a node, so fork the run, and call set_result({name!r}, …) and run_stale() on the fork"
+        return f"that is a node, so fork the run, and call set_result({name!r}, …) on the fork"
     if not state.inputs:
         return "it was started without inputs, so leave out inputs="
     names = sorted(_input_keys(state), key=lambda name: ("." in name, name))

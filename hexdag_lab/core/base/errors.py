@@ -18,6 +18,7 @@
     │   └── WouldBlock
     ├── NoRetry
     ├── RunFailed
+    │   └── GoalNotMet
     ├── NotFinished
     ├── PoolUnavailable
     ├── StoreUnavailable
@@ -220,7 +221,13 @@ class RunFailed(HexdagError):
         super().__init__(message)
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return RunFailed, (self.args[0], self.results)
+        return type(self), (self.args[0], self.results)
+
+
+class GoalNotMet(RunFailed):
+    """All nodes have finished, but `done_when` has said no to their results, and no repair is open.
+
+    `run.goal_check` has the reason. Change the graph, or `run.tell` a planner what to do."""
 
 
 class StaleWarning(UserWarning):

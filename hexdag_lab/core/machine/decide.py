@@ -145,8 +145,9 @@ def _follow_up(step: Step, old_state: RunState, message: ms.Message) -> None:
 
 def _follow_up_proposals(step: Step, old_state: RunState, message: ms.Message) -> None:
     """Bring the open proposals up to date with what has changed since `old_state`."""
-    # `earlier_rules` grows when a queue gets new rules, which may change who decides its open proposals.
+    # `earlier_rules` grows when a run gets new rules, which may change who decides its open proposals.
     if step.state.earlier_rules is not old_state.earlier_rules:
+        turns.tell_of_new_goal(step, old_state)
         new_rules.hand_over_votes(step)
     # One proposal's end may change the others. The handler of `Dispatch` has seen to that itself.
     if step.state.proposals is not old_state.proposals and not isinstance(message, ms.Dispatch):
@@ -214,7 +215,8 @@ def _wake(step: Step, new_versions: Sequence[ef.Publish]) -> None:
 def _may_need_goal_check(step: Step) -> bool:
     """Return whether the run's `done_when` may have to be called again, although no node has to run."""
     # A revert brings other results, and more money lets a postponed check call its model.
-    has_changed = any(isinstance(event, ev.VersionCommitted | ev.BudgetRaised | ev.OptionsSet) for event in step.events)
+    causes = (ev.VersionCommitted, ev.BudgetRaised, ev.OptionsSet, ev.RulesChanged)
+    has_changed = any(isinstance(event, causes) for event in step.events)
     return has_changed and attempts.may_meet_goal(step.state)
 
 

@@ -40,6 +40,7 @@ class Files:
         host: The machine that has the files.
         home: The lab's folder at that time. If it is elsewhere now, the project was moved.
         ran_at: When an answer has read what cannot be watched, such as the clock, in unix seconds; else 0.
+        variables: The environment variables that its code names, each with its `pinned.variable_digest`.
     """
 
     stamps: tuple[Stamp, ...] = ()
@@ -47,6 +48,7 @@ class Files:
     host: str = ""
     home: str = ""
     ran_at: float = 0.0
+    variables: tuple[tuple[str, str], ...] = ()
 
     @property
     def paths(self) -> tuple[str, ...]:

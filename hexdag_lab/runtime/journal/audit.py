@@ -31,6 +31,7 @@ from hexdag_lab.core.machine.budget.budget_requests import ASKER
 from hexdag_lab.core.machine.evolve import evolve
 from hexdag_lab.core.machine.explain.diffs import proposal_diff
 from hexdag_lab.core.machine.explain.title import title_of
+from hexdag_lab.core.machine.proposals import run_options
 from hexdag_lab.core.machine.proposals.apply_proposal import deciders, keeps_ballots
 from hexdag_lab.core.machine.proposals.new_code import rebased_with_code, with_late_nodes
 from hexdag_lab.core.machine.proposals.param_merging import with_merged_params
@@ -418,6 +419,8 @@ class _Audit:
                 self._ballot(ev.BallotCast(event.seq, event.at, event.proposal, event.ballot), "advises: ")
             case ev.QuestionAnswered():
                 self._answer(event)
+            case ev.TurnBegan(occasion="message") if run_options.tells_of_new_goal(self.state, event):
+                pass
             case ev.TurnBegan(occasion="message") | ev.CaseRated():
                 self._feedback(event)
             case ev.TrialStarted() if self._comes_with_answer(event):
