@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from .agents.python_source import python_source
     from .core.base.errors import (
         AlreadyDecided,
+        CallRejected,
         CycleError,
         DagError,
         DuplicateNode,
@@ -90,6 +91,7 @@ __all__ = [
     "AlreadyDecided",
     "Ballot",
     "Budget",
+    "CallRejected",
     "Caps",
     "Catalog",
     "Changeset",
@@ -188,8 +190,8 @@ _NAMES = {
     ".agents.models.config": "Endpoint",
     ".agents.python_source": "python_source",
     ".core.base.errors": (
-        "AlreadyDecided CycleError DagError DuplicateNode FrozenNode GoalNotMet HexdagError InvalidAnswer InvalidName "
-        "LabInUse NoRetry NotAllowed NotFinished PoolUnavailable Refused RunFailed SchemaError "
+        "AlreadyDecided CallRejected CycleError DagError DuplicateNode FrozenNode GoalNotMet HexdagError InvalidAnswer "
+        "InvalidName LabInUse NoRetry NotAllowed NotFinished PoolUnavailable Refused RunFailed SchemaError "
         "StaleBase StaleWarning StoreUnavailable TypeMismatch UnboundParameter UnknownNode WouldBlock "
     ),
     ".core.dag.catalog": "Catalog Operation",

@@ -1,4 +1,4 @@
-"""Warns before an ordinary run starts work in which an earlier run has acted, or for which one has planned."""
+"""Notices that an ordinary run starts work in which an earlier run has acted, or for which one has planned."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import json
 import warnings
 from collections.abc import Mapping
 from contextlib import suppress
+from typing import Any
 
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.base.serial import loads
@@ -13,6 +14,9 @@ from hexdag_lab.core.base.wording import listed
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.machine.events import RunStarted
 from hexdag_lab.core.machine.explain.dry_runs import USE_A_DRY_RUN, inputs_digest
+from hexdag_lab.core.machine.steps.inheritance import actions_of_failed_runs
+from hexdag_lab.core.machine.steps.record import FailedRunAction
+from hexdag_lab.core.runs.run import RunStatus
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.ports import Store
 from hexdag_lab.runtime.journal import store_schema
@@ -20,9 +24,10 @@ from hexdag_lab.runtime.journal.journal import values_of
 
 from .connection.connection import Connection
 from .kernel import current_shell, in_kernel
-from .run_index import MAX_EARLIER_RUNS, run_ids
+from .run_index import GOING_ON, MAX_EARLIER_RUNS, is_led_by, run_ids
 
 MAX_EARLIER_GOALS = 20  #: runs whose goals are compared with that of a new one
+MAX_FAILED_RUNS = 5  #: in a row, whose journals are read when a run starts
 
 
 def warn_of_same_goal(connection: Connection, goal: str, inputs: Mapping[str, ValueRef], *, is_dry_run: bool) -> None:
@@ -48,25 +53,40 @@ async def _starts_by_earlier_labs(connection: Connection) -> list[RunStarted]:
     return [start for start in starts if isinstance(start, RunStarted)]
 
 
-def warn_of_repeats(connection: Connection, dag: Dag, inputs: Mapping[str, ValueRef]) -> None:
-    """It goes by nodes and inputs, because a model rewords each action."""
-    if text := connection.run(_repeated_work(connection.store, dag, inputs, is_interactive=in_kernel())):
-        warnings.warn_explicit(f"{text}. {USE_A_DRY_RUN}", UserWarning, "a new run", 0)
+def check_for_repeats(connection: Connection, dag: Dag, inputs: Mapping[str, ValueRef]) -> tuple[FailedRunAction, ...]:
+    """Return the actions of the runs that have failed on these inputs, since the last one that has not.
+
+    If there are none, warn if that last one has acted."""
+    holder = connection.run(connection.store.holder(store_schema.LEADER))
+    failed_states = []
+    for run, summary in connection.run(_runs_that_acted(connection.store, inputs)):
+        if _is_given_up(summary, holder):
+            with suppress(SchemaError, OSError):  # an old run that is damaged must not fail the new one
+                state, _ = connection.run(connection.journal.state(run))
+                failed_states.append(state)
+        elif nodes := [name for name in summary["acted"]["nodes"] if name in dag]:
+            # An unchanged program that fetches its own cases is a recurring job, which most likely has new ones.
+            is_recurring = not inputs and not in_kernel() and summary["acted"]["graph"] == dag.digest.hex()
+            if not (failed_states or is_recurring):
+                text = f"{listed(nodes, most=5)} already acted in {run}, and will act again, even on the same items"
+                warnings.warn_explicit(f"{text}. {USE_A_DRY_RUN}", UserWarning, "a new run", 0)
+            break
+        if len(failed_states) == MAX_FAILED_RUNS:
+            break
+    return actions_of_failed_runs(failed_states[::-1])
 
 
-async def _repeated_work(store: Store, dag: Dag, inputs: Mapping[str, ValueRef], *, is_interactive: bool) -> str:
-    """A warning if nodes of `dag` have acted on the same inputs in a recent run, or else ""."""
+async def _runs_that_acted(store: Store, inputs: Mapping[str, ValueRef]) -> list[tuple[str, dict[str, Any]]]:
+    """The recent runs that have acted on these inputs, with their summaries, the newest first."""
     runs = (await run_ids(store))[-MAX_EARLIER_RUNS:][::-1]
-    summaries = await values_of(store, [store_schema.summary(run) for run in runs])
-    for run, summary in zip(runs, summaries, strict=True):
-        acted = summary and json.loads(summary.data).get("acted")
-        if not acted or acted["inputs"] != inputs_digest(inputs):
-            continue
-        nodes = [name for name in acted["nodes"] if name in dag]
-        if not nodes:
-            continue
-        # An unchanged program that fetches its own cases is a recurring job, which most likely has new ones.
-        if not inputs and not is_interactive and acted["graph"] == dag.digest.hex():
-            return ""
-        return f"{listed(nodes, most=5)} already acted in {run}, and will act again, even on the same items"
-    return ""
+    values = await values_of(store, [store_schema.summary(run) for run in runs])
+    summaries = {run: json.loads(value.data) for run, value in zip(runs, values, strict=True) if value}
+    digest = inputs_digest(inputs)
+    return [(run, summary) for run, summary in summaries.items() if summary.get("acted", {}).get("inputs") == digest]
+
+
+def _is_given_up(summary: Mapping[str, Any], holder: str | None) -> bool:
+    """Whether a run has failed, was cancelled, or has lost its program half way. A queue is never over."""
+    if "cases" in summary or summary["status"] == RunStatus.SUCCEEDED:
+        return False
+    return summary["status"] not in GOING_ON or not is_led_by(holder, summary)

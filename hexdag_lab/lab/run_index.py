@@ -90,7 +90,7 @@ async def run_ids(store: Store, *, studies: bool = False) -> list[str]:
     return [id_ for id_ in await listed_runs(store) if studies or not is_study(id_)]
 
 
-def _is_led_by(holder: str | None, summary: Mapping[str, Any]) -> bool:
+def is_led_by(holder: str | None, summary: Mapping[str, Any]) -> bool:
     if holder is None:
         return False
     writer: str = summary.get("leader", holder)
@@ -113,7 +113,7 @@ async def run_rows_of(store: Store, here: set[str] | None, ids: list[str]) -> li
     for id_, found in zip(ids, summaries, strict=True):
         if found is not None:
             s = json.loads(found.data)
-            led = id_ in here if here is not None else _is_led_by(holder, s)
+            led = id_ in here if here is not None else is_led_by(holder, s)
             what = (s["status"], s["version"], s["done"], s["nodes"], s["open"], s["by"], s["started"])
             row = RunRow(id_, *what, led=led)
             if extras := {name: s[name] for name in ("cases", "dry_run", "goal", "goal_check") if name in s}:

@@ -30,7 +30,7 @@ from hexdag_lab.core.machine.proposals.other_results import restored
 from hexdag_lab.core.machine.proposals.outcomes import lessons
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.steps.inheritance import actions_to_inherit
-from hexdag_lab.core.machine.steps.record import StepEntry
+from hexdag_lab.core.machine.steps.record import FailedRunAction, StepEntry
 from hexdag_lab.core.machine.studies import opening as study_opening
 from hexdag_lab.core.proposals.goal_check import DoneWhen
 from hexdag_lab.core.runs.budget import Budget
@@ -58,7 +58,7 @@ from .connection.connection import Connection
 from .connection.owner_names import namespaces_of
 from .dry_runs import check_may_start_real_run
 from .kernel import keep_app_globals
-from .repeated_runs import warn_of_repeats
+from .repeated_runs import check_for_repeats
 from .run_index import GOING_ON, actions_of, checked_id, credits_of, free_id, lessons_of, summary_of
 
 
@@ -100,8 +100,9 @@ def start(
     for agent in connection.agents.values():
         agent.check_graph(dag)
     fence = 0 if run_id is None else _after_deleted(connection, run_id)
+    failed_run_actions: tuple[FailedRunAction, ...] = ()
     if dry_run is None and queue is None and not is_fork:
-        warn_of_repeats(connection, dag, inputs)
+        failed_run_actions = check_for_repeats(connection, dag, inputs)
     keep_app_globals()
     seat_guests(connection)
     seats = seats_of(connection)
@@ -136,6 +137,7 @@ def start(
             tool_credits=tool_credits,
             earlier_actions=connection.run(actions_of(connection.store)),
             inherited=inherited,
+            failed_run_actions=failed_run_actions,
             goal=goal,
             done_when=done_when,
             awaits_options=awaits_options,

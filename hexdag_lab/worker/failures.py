@@ -16,7 +16,7 @@ from pickle import PicklingError
 from types import TracebackType
 from typing import Any
 
-from hexdag_lab.core.base.errors import HexdagError, NoRetry, SchemaError
+from hexdag_lab.core.base.errors import CallRejected, HexdagError, NoRetry, SchemaError
 from hexdag_lab.core.base.field_types import encodable
 from hexdag_lab.core.base.secrets import masked_known, masked_text
 from hexdag_lab.core.base.wording import counted
@@ -51,7 +51,7 @@ def failure_of(error: BaseException) -> Failure:
     """An exception as data, with the traceback of the user's own lines."""
     if isinstance(error, ExplainedFailure):
         return error.failure
-    final = isinstance(error, NoRetry)
+    final = isinstance(error, NoRetry | CallRejected)  # a retry would get the same no
     if isinstance(error, NoRetry) and error.error is not None:
         error = error.error if error.error.__traceback__ else error.error.with_traceback(error.__traceback__)
     try:

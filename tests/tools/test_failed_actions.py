@@ -164,7 +164,7 @@ def misread_reply(url):
 
 
 def token_then_write(url):
-    post(url)
+    httpx.post(f"{url}/oauth/token", json={}, verify=False)
     post(url)
 
 

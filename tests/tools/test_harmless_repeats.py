@@ -159,9 +159,10 @@ def test_a_write_to_a_path_like_a_providers_is_no_model_call(lab, shop, model):
     assert (len(asked), len(shop.seen)) == (1, 1)
 
 
-@pytest.mark.parametrize(("first", "warns"), [("POST", True), ("PUT", False)])
-def test_a_repeat_of_an_accepted_write_is_warned_of(lab, shop, first, warns):
+@pytest.mark.parametrize(
+    ("first", "asks", "sent"), [("POST", 1, 2), ("POST random", 1, 2), ("POST k", 0, 4), ("PUT", 0, 4)]
+)
+def test_an_accepted_write_is_repeated_unasked_only_if_that_is_harmless(lab, shop, first, asks, sent):
     shop.statuses += [200, 429]
     run = start(lab, retrying, url=shop.url, writes=[first, "POST"])
-    result(run)
-    assert (f"after {shop.host} had accepted" in repr(run.log("work"))) == warns
+    assert (len(run.wait_for_inbox(PATIENCE)), len(shop.seen)) == (asks, sent)

@@ -8,6 +8,8 @@ import hexdag_lab as hx
 from hexdag_lab.views.web.api import state_of
 from tests.tools.desk import (
     ME,
+    PATIENCE,
+    error_of,
     lines,
     note,
     open_gate,
@@ -112,3 +114,82 @@ def test_a_new_run_marks_a_call_that_an_earlier_one_has_run(restartable, book):
     start(lab := restartable.lab, work, amounts=[70, 60], book=book)
     assert {call.step.arguments["amount"]: call.earlier_run for call in requests(lab, 2)} == {60: first.id, 70: ""}
     assert f"equal call has run in {first.id}" in json.dumps(state_of(lab, ME))
+
+
+# -- a second start after a failure
+
+
+@hx.node(name="work", each="amounts", concurrency=1)
+def pay_until_zero(amount, book):
+    if not amount and not lines(f"{book}.mended"):
+        raise hx.NoRetry("the helpdesk is down")
+    return pay(book, amount)
+
+
+@pytest.mark.parametrize("amounts", [[1, 1, 0], {"a": 1, "b": 1, "c": 0}], ids=["list", "dict"])
+@pytest.mark.parametrize(("answer", "paid"), [("it was done", "110"), ("run it again", "11110")])
+def test_a_start_after_a_failure_asks_once_whether_its_actions_count(restartable, book, amounts, answer, paid):
+    error_of(first := start(restartable.lab, pay_until_zero, amounts=amounts, book=book))
+    note(f"{book}.mended", "yes")
+    run = start(restartable.lab, pay_until_zero, amounts=amounts, book=book)
+    assert first.id in request(restartable.lab).text
+    run = restartable.restart(run)
+    request(restartable.lab).answer(ME, answer)
+    result(run)
+    assert ("".join(lines(book)), len(run.questions), len(run.actions)) == (paid, 1, len(paid) - 2)
+    with pytest.warns(UserWarning, match="already acted|repeats a call"):  # that run has succeeded
+        result(start(restartable.lab, pay_until_zero, amounts=amounts, book=book))
+
+
+def test_the_actions_count_after_several_failures_and_for_all_nodes(any_lab, book):
+    def greet(book):
+        return pay(f"{book}.mails", 7)
+
+    for _ in range(3):
+        run = start(any_lab, pay_until_zero, greet, amounts=[1, 0], book=book)
+        for question in run.wait_for_inbox(PATIENCE):
+            question.answer(ME, "it was done")
+        error_of(run)
+    assert (lines(book), lines(f"{book}.mails"), len(run.questions)) == (["1"], ["7"], 1)
+
+
+def test_the_question_outlasts_the_node_that_has_asked_it(lab, book):
+    def greet(book):
+        return pay(book, 7)
+
+    error_of(start(lab, pay_until_zero, greet, amounts=[1, 0], book=book))
+    run = start(lab, pay_until_zero, greet, amounts=[1, 0], book=book)
+    (question,) = run.wait_for_inbox(PATIENCE)
+    run.propose(hx.Changeset.on(run.dag).remove_node(question.node, running="restart")).wait(PATIENCE)
+    note(f"{book}.mended", "yes")
+    assert "Do its actions count" in json.dumps(state_of(lab, ME))
+    request(lab).answer(ME, "it was done")
+    run.wait(PATIENCE)
+    assert [line for line in sorted(lines(book)) if line != "0"] == ["1", "7"]
+
+
+def test_a_program_that_was_stopped_in_an_action_asks_about_that_too(restartable, book):
+    @hx.tool
+    def wire(book):
+        note(book, "wired")
+        raise TimeoutError
+
+    def work(book):
+        return pay(book, 1), wire(book)
+
+    start(restartable.lab, work, book=book)
+    request(restartable.lab)
+    restartable.lab.close()
+    restartable.lab = hx.Lab(**restartable._options)
+    run = start(restartable.lab, work, book=book)
+    for text in ("Do its actions count", "Was wire"):
+        (question,) = run.wait_for_inbox(PATIENCE)
+        assert text in question.text
+        question.answer(ME, "it was done")
+    assert (result(run)[0], lines(book)) == ("receipt 1", ["1", "wired"])
+
+
+@pytest.mark.filterwarnings("ignore:work repeats a call")
+def test_a_start_with_other_inputs_asks_nothing(lab, book):
+    error_of(start(lab, pay_until_zero, amounts=[1, 0], book=book))
+    assert result(start(lab, pay_until_zero, amounts=[1], book=book)) == ["receipt 2"]

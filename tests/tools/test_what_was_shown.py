@@ -122,11 +122,12 @@ def test_a_warning_says_once_that_a_finished_stub_has_not_run(lab, book, recwarn
     assert sorted(lines(book)) == ["a", "b"]
 
 
-def test_a_rule_that_returns_none_warns_once(lab, recwarn):
-    send = hx.tool(lambda name: name, approve=lambda name: None)
+def test_a_rule_that_returns_none_asks_for_a_vote(lab):
+    send = hx.tool(lambda name: name, approve=lambda name: {"a": False}.get(name))
     run = start(lab, hx.NodeSpec("work", lambda name: send(name), each="names"), names=["a", "b"])
+    request(lab).vote(ME, "approve")
     assert result(run) == ["a", "b"]
-    assert sum("returned None" in str(each.message) for each in recwarn) == 1
+    assert {action.arguments["name"]: bool(action.approved_by) for action in run.actions} == {"a": False, "b": True}
 
 
 # -- changed inputs

@@ -16,6 +16,7 @@
     │   ├── FrozenNode
     │   ├── InvalidAnswer
     │   └── WouldBlock
+    ├── CallRejected
     ├── NoRetry
     ├── RunFailed
     │   └── GoalNotMet
@@ -235,6 +236,12 @@ class StaleWarning(UserWarning):
 
     `run.run_stale()` reruns the outdated nodes. In a followed notebook, so does running a node's cell.
     Only a filter that names this class or its text hides it; `warnings.filterwarnings("ignore")` does not."""
+
+
+class CallRejected(HexdagError):
+    """The call of a tool was rejected, and the calling statement ignores its result. No retry follows.
+
+    Catch it, or keep the result and check for `hx.Rejected`."""
 
 
 class NoRetry(HexdagError):

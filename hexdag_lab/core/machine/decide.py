@@ -58,7 +58,7 @@ from .reuse import reuse
 from .state import RunState
 from .step import Sign, Step, TakesParams, unsigned, without_catalog
 from .steps import reports, waits
-from .steps.inheritance import inherit
+from .steps.inheritance import inherit, learn_of_failed_runs
 from .steps.replies import may_lose_calls
 from .studies import file_data, money, opening, requests, study
 from .trials import trials
@@ -260,6 +260,7 @@ def _start(step: Step, m: ms.StartRun) -> None:
         awaits_options=m.awaits_options,
     )  # fmt: skip
     inherit(step, m.inherited)
+    learn_of_failed_runs(step, m.failed_run_actions)
     if (not m.is_fork or step.state.lacks_plan) and not m.awaits_options:  # until then, it has only questions
         turns.ask_for_plans(step)
         holding.hold_for_plans(step)

@@ -19,6 +19,9 @@ the case. The call then runs with a warning.
 
 In a queue's case or a dict's item, other data never makes a call new. Elsewhere it does, apart from the differences
 above. So a random id that stands for a new customer belongs inside a tool, where it is recorded.
+
+The same names say which of a tool's globals name the case. If one of those changes, people are asked before an equal
+action is replayed, except in a queue: see `worker.steps.case_globals`.
 """
 
 from __future__ import annotations

@@ -168,6 +168,13 @@ class StepIntent:
     caller: str = ""
     looks: int = 0
     turn: CallReadiness = ""
+    #: For an action, the globals that its tool reads and that name the case, each with an id of its value.
+    case_globals: tuple[tuple[str, str], ...] = ()
+
+    def changed_globals(self, other: StepIntent) -> list[str]:
+        """Return the globals that name another case than they did for `other`."""
+        other_ids = dict(other.case_globals)
+        return [name for name, id_ in self.case_globals if other_ids.get(name, id_) != id_]
 
     def has_code_of(self, other: StepIntent) -> bool:
         return self.code == other.code or (bool(self.fixed_code) and self.fixed_code == other.fixed_code)
@@ -185,6 +192,8 @@ class StepIntent:
         if self.place.stage and other.place.stage:  # a case never gets another value
             return bool(self.place.item == other.place.item)
         if self.params and other.params and self.params != other.params:
+            return False
+        if self.changed_globals(other):
             return False
         has_other_subject = self.subject and other.subject and not self.has_subject_of(other)
         if has_other_subject and not (self.is_keyed or self.has_drifted):

@@ -376,7 +376,7 @@ class _Audit:
                 self.wrong(*why)
                 return self.notes.append(f"the rows after {row.seq - 1} were not replayed")
         wanted = summary(self.state) if self.state.started else {}
-        wanted.pop("acted", None)  # it only serves a warning, and earlier releases did not write it
+        wanted.pop("acted", None)  # it only serves later runs, and earlier releases did not write it
         differ = sorted(key for key, value in wanted.items() if self.summary and self.summary.get(key) != value)
         if differ:
             self.wrong(self.last, f"the run's summary differs from its journal in {', '.join(differ)}")

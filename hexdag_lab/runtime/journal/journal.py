@@ -271,7 +271,7 @@ def summary(state: RunState) -> dict[str, Any]:
         check = state.discussion.goal_check
         answer = check and {"met": check.met, "reason": check.reason, "version": check.version}
         found |= {"goal": shortened(masked_words(state.discussion.goal), MAX_GOAL_REASON), "goal_check": answer}
-    if state.steps.actors:  # for the warning of a later run
+    if state.steps.actors:  # a later run with the same inputs looks for this
         nodes = sorted(state.steps.actors)[:MAX_ACTORS]
         found["acted"] = {"nodes": nodes, "inputs": inputs_digest(state.inputs), "graph": state.dag.digest.hex()}
     return found

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import inspect
-import warnings
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -240,15 +239,15 @@ class BoundCall:
             return value
         return self.add_text(None, value)
 
-    def needs_vote(self, log: Callable[[str], None], warn: Callable[[str], None] = warnings.warn) -> bool:
+    def needs_vote(self, log: Callable[[str], None]) -> bool:
         approve = self.options.approve
         if not callable(approve):
             return approve
         try:
             verdict = self._call_with_some(approve)
-            if verdict is None:
-                fix = "If a branch lacks its return, add it; otherwise return False"
-                warn(f"{self.name} runs without a vote, because its approve= has returned None. {fix}")
+            if verdict is None:  # a branch of the rule lacks its return
+                log(f"{self.name} needs a vote, because its approve= has returned None; return False to skip the vote")
+                return True
             return bool(verdict)
         except Exception as error:  # the user's function, on arguments that a model has made up
             self.approve_error = type(error).__name__

@@ -48,10 +48,22 @@ def with_doubt(outcome: StepOutcome, ending: ToolEnding, inside: StepScope) -> S
     if outcome.doubt and not by_errors and _is_repeatable(sent):
         keys = {key_of(write) for write in sent.writes} - {""}
         return replace(outcome, is_repeatable=True, request_keys=tuple(sorted(keys)))
+    accepted = list(filter(_is_accepted, sent.additive_writes))
+    if accepted and ending.error is not None and not outcome.doubt:
+        return _after_accepted_writes(outcome, accepted)
     # If an inner action was flagged, the question is about that one.
     if outcome.doubt or inside.flagged_calls or inside.has_idempotent_hint:
         return outcome
     return replace(outcome, is_flagged=any(map(is_mcp_error, [ending.value, *errors])))
+
+
+def _after_accepted_writes(outcome: StepOutcome, accepted: Sequence[Outgoing]) -> StepOutcome:
+    """Return the outcome of a try that has done a part of its work, such as a refund whose notice was refused."""
+    outcome = replace(outcome, doubt=f"{accepted[0].host} had accepted one of its earlier requests")
+    keys = set(map(key_of, accepted))
+    if "" in keys:
+        return outcome
+    return replace(outcome, is_repeatable=True, request_keys=tuple(sorted(keys)))
 
 
 def _is_repeatable(sent: SentRequests) -> bool:
@@ -79,18 +91,6 @@ def with_refusal(outcome: StepOutcome, ending: ToolEnding, inside: StepScope) ->
     statuses = {write.status for write in sent.writes}
     statuses.update(map(_status_of, _errors_behind(ending.error)))
     return replace(outcome, wrote_nothing=True, is_declined=HTTPStatus.PAYMENT_REQUIRED in statuses)
-
-
-def warn_of_accepted_writes(outcome: StepOutcome, inside: StepScope) -> None:
-    """Warns if an action raised after an accepted write. Asking instead would stop programs that only log in first."""
-    # A refund may be paid before its notice is refused.
-    if outcome.state != "raised" or outcome.doubt or inside.requests is None or inside.requests.is_stopped:
-        return
-    if (accepted := next(filter(_is_accepted, inside.requests.additive_writes), None)) is not None:
-        inside.attempt.warn_once(
-            f"{inside.tool} has raised after {accepted.host} had accepted one of its writes, and a repeat sends that "
-            "again. Give each write a function of its own with @hx.tool"
-        )
 
 
 def warn_of_flagged_repeat(scope: StepScope, name: str, digest: str) -> None:
@@ -127,7 +127,7 @@ def _why_by_writes(writes: Sequence[Outgoing]) -> str:
             return f"the server answered with HTTP {write.status}"
         if write.may_have_arrived and not write.status:
             return "its request got no answer"
-    if not writes or not _is_accepted(writes[-1]):  # an earlier success may only have fetched a token
+    if not writes or not _is_accepted(writes[-1]):
         return ""
     if writes[-1].method == MAIL:
         return "the server had accepted its mail"

@@ -28,7 +28,7 @@ MAX_DEPTH = 4
 MAX_TEXT = 200  #: characters of a field that are shown
 FIELD_ID_LENGTH = 8
 
-_SCALARS = (str, int, float, date, Decimal, Enum, PurePath, UUID)
+SCALARS = (str, int, float, date, Decimal, Enum, PurePath, UUID)
 #: Where the context objects of frameworks keep the user's data.
 _DATA_ATTRIBUTES = ("deps", "context", "state", "user_id")
 #: LangGraph keeps these among the user's configuration and state.
@@ -95,7 +95,7 @@ def read_injected(injections: list[Injection], secrets: list[str], fresh_values:
         return InjectedData()
     masked = json.loads(text_of(plain, secrets)[0])  # a token may be renewed, so its value must not count either
     fields = list(_fields(masked, ()))
-    lasting = [(path, value) for path, value in fields if not _may_change(path, value)]
+    lasting = [(path, value) for path, value in fields if not may_change(path, value)]
     subject = digest_of(sorted(lasting, key=repr))
     drawn = _drawn_fields(fields, fresh_values)
     blanked = []
@@ -156,21 +156,21 @@ def _blank_by_looks(text: str) -> str:
 
 def _plain(value: Any, room: Iterator[int], depth: int) -> Any:
     """Return the plain part of a value as JSON data; None if it has none."""
-    if isinstance(value, _SCALARS):
+    if isinstance(value, SCALARS):
         return None if next(room, None) is None else describe(value, is_strict=False)
     if not depth:
         return None
     if isinstance(value, list | tuple) and not hasattr(value, "_asdict"):
         items = (_plain(item, room, depth - 1) for item in value[:MAX_FIELDS])
         return [item for item in items if item is not None] or None
-    members = list(_members(value).items())[:MAX_FIELDS]
-    members.sort(key=lambda member: not isinstance(member[1], _SCALARS))  # a large table must not crowd out an id
+    members = list(members_of(value).items())[:MAX_FIELDS]
+    members.sort(key=lambda member: not isinstance(member[1], SCALARS))  # a large table must not crowd out an id
     public = [(str(name), part) for name, part in members if not str(name).startswith(("_", *_OF_LANGGRAPH))]
     parts = {name: _plain(part, room, depth - 1) for name, part in public}
     return {name: part for name, part in parts.items() if part is not None} or None
 
 
-def _members(value: Any) -> Mapping[Any, Any]:
+def members_of(value: Any) -> Mapping[Any, Any]:
     kind = type(value)
     if isinstance(value, dict):
         return value
@@ -192,7 +192,7 @@ def _fields(value: Any, path: InjectedPath) -> Iterator[InjectedField]:
         yield from _fields(part, (*path, name))
 
 
-def _may_change(path: InjectedPath, value: Any) -> bool:
+def may_change(path: InjectedPath, value: Any) -> bool:
     # Tools keep their logs in lists of `deps`, which a replay does not fill.
     is_in_log = any(isinstance(name, int) for name in path[2:])
     return is_in_log or bool(_CHANGING_NAME.search(str(path[-1])) or _TIMESTAMP.fullmatch(str(value)))
@@ -224,5 +224,5 @@ def _tool_messages(value: Any, depth: int) -> Iterator[dict[str, Any]]:
     elif isinstance(value, dict) and "tool_call_id" in value and "tool" in (value.get("role"), value.get("type")):
         yield value
     elif depth:
-        for part in value if isinstance(value, list | tuple) else _members(value).values():
+        for part in value if isinstance(value, list | tuple) else members_of(value).values():
             yield from _tool_messages(part, depth - 1)

@@ -33,8 +33,9 @@ from hexdag_lab.worker.reporter.waits import ToolEnded
 from .arguments import digest_of, text_of
 from .bound_call import SELF, BoundCall
 from .call_order import CallNotRun, turn_in
+from .case_globals import read_case_globals
 from .corrections import UnfitCorrection, corrected_result, corrected_values, editable_schemas
-from .failed_actions import after_repeat, warn_of_accepted_writes, warn_of_flagged_repeat, with_doubt, with_refusal
+from .failed_actions import after_repeat, warn_of_flagged_repeat, with_doubt, with_refusal
 from .injected import InjectedData, answer_present_call, read_injected
 from .outcomes import MAX_ERROR, ToolEnding, ending_of, error_line, outcome_of
 from .scope import StepScope
@@ -220,7 +221,7 @@ class Invocation:
         return self._attempt.task.steps is not None
 
     def _needs_vote(self) -> bool:
-        needs_vote = self._call.needs_vote(self._attempt.log, self._attempt.warn_once)
+        needs_vote = self._call.needs_vote(self._attempt.log)
         return needs_vote or bool(self._change.unfit_correction or self._change.changed_fields)
 
     def _announce(self, calls: CallScope, number: int, *, needs_vote: bool, is_unreadable: bool) -> StepHandle:
@@ -283,7 +284,13 @@ class Invocation:
             "params": self._params(),
             "subject": self._injected.subject,
             "is_keyed": is_keyed,
+            "case_globals": self._case_globals(),
         }
+
+    def _case_globals(self) -> tuple[tuple[str, str], ...]:
+        if self._kind() != "action":
+            return ()
+        return read_case_globals(self._call.function, self._attempt.secrets, self._scope.root.fresh_values)
 
     def _params(self) -> str:
         """The id of the node's parameters, if the tool may see them, as in injected `deps`; otherwise empty."""
@@ -407,8 +414,6 @@ class Invocation:
             return StepOutcome("unknown", error="it was interrupted", seconds=seconds)
         if self._is_action:
             outcome = with_doubt(outcome_of(ending, seconds, calls.attempt.link.store), ending, inside)
-            if ending.error is not None and not self._call.options.idempotent:
-                warn_of_accepted_writes(outcome, inside)
             return with_refusal(outcome, ending, inside)
         is_tainted = bool(calls.refusal or self._attempt.signal)  # a step inside it may have been refused
         is_kept = calls.attempt.settings.models.text and not is_tainted
@@ -457,7 +462,10 @@ class Invocation:
         if rejections[digest] > MAX_REJECTIONS:
             text = f"{self._name} was rejected, and has been called {MAX_REJECTIONS} more times with the same arguments"
             self._scope.fail(NotAllowed(text, rule="step", fix="tell the model in its prompt to accept a rejection"))
-        return await self._ending_of(partial(self._call.rejection, reasons))
+        ending = await self._ending_of(partial(self._call.rejection, reasons))
+        if self._call.options.rejected is None:  # otherwise the user has chosen what a rejection does
+            return ending._replace(rejection=reasons)
+        return ending
 
 
 def _is_same_tool(one: Callable[..., Any], other: Callable[..., Any]) -> bool:

@@ -42,6 +42,7 @@ class ToolEnding(NamedTuple):
 
     value: Any = None
     error: BaseException | None = None
+    rejection: str = ""  #: the voters' reasons, if `value` only tells of those
 
     def result(self) -> Any:
         if self.error is not None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import inspect
 import os
+import sys
 import threading
 import warnings
 from collections.abc import Callable
@@ -11,7 +12,7 @@ from functools import partial, wraps
 from types import FunctionType
 from typing import Any, NoReturn, TypedDict, TypeVar, Unpack, overload
 
-from hexdag_lab.core.base.errors import NotAllowed, SchemaError
+from hexdag_lab.core.base.errors import CallRejected, NotAllowed, SchemaError
 from hexdag_lab.core.base.field_types import brief
 from hexdag_lab.core.dag.followers import followers
 from hexdag_lab.pickling.clients import is_building
@@ -19,15 +20,17 @@ from hexdag_lab.pickling.patched_tools import note_marked
 from hexdag_lab.pickling.ship import is_async
 from hexdag_lab.support.new_interpreter import INSIDE
 
-from .bound_call import SELF, TOOL_NAME, BoundCall, ToolOptions, name_of, owner_of, without_partial
+from .bound_call import SELF, TOOL_NAME, BoundCall, Rejected, ToolOptions, name_of, owner_of, without_partial
 from .dry_guards import dry_attempts, is_loading_dry_run, only_runs_nodes
 from .dry_listing import is_dry_child
 from .dry_requests import reading
 from .invocation import Invocation, closures_of_nodes
+from .outcomes import ToolEnding
 from .planned_action import PlannedAction, plan_in_child
 from .scope import StepScope, current_scope
 from .stand_ins import GIVE_STAND_IN
 from .tool_objects import mark_object
+from .unused_results import is_result_unused
 
 F = TypeVar("F")
 
@@ -95,8 +98,10 @@ def tool(
         read_only: Whether it changes nothing, so that it may run again: True, or a function of any of the tool's
             parameters. A call for which that function is true needs no vote. If it raises, the call is an action.
         idempotent: Whether it may run again if its outcome is unknown. See `RunContext.idempotency_key`.
-        approve: Whether a call needs a vote: True, or a function of any of the tool's parameters.
-        rejected: Turns the text of a rejection into the result, or raises. By default, the result is `Rejected`.
+        approve: Whether a call needs a vote: True, or a function of any of the tool's parameters. If it raises or
+            returns None, the call needs one.
+        rejected: Turns the text of a rejection into the result, or raises. By default, the result is `Rejected`, and
+            a statement that ignores the result raises `CallRejected`.
         key: A function of any of the tool's parameters, whose result identifies a call in place of all arguments.
         dry_run: A function that stands in for the tool in dry runs, trials and studies. It takes any of the tool's
             parameters. Without one, an action of a dry run returns "Done.", or None if it is declared with `-> None`.
@@ -162,7 +167,8 @@ def call_tool(
     if scope is None:
         with reading(call):
             return call.run()
-    return _invocation(call, scope, is_async=False).run_blocking().result()
+    ending = _invocation(call, scope, is_async=False).run_blocking()
+    return _result_for_caller(call, ending)
 
 
 async def call_async_tool(
@@ -177,6 +183,15 @@ async def call_async_tool(
         with reading(call):
             return await call.run()
     ending = await _invocation(call, scope, is_async=True).run()
+    return _result_for_caller(call, ending)
+
+
+def _result_for_caller(call: BoundCall, ending: ToolEnding) -> Any:
+    """Raises `CallRejected` if the caller would go on as if a rejected call had run."""
+    # A tool may also return the rejection of one that it has called.
+    rejection = ending.value if isinstance(ending.value, Rejected) else ending.rejection
+    if rejection and is_result_unused(sys._getframe(1)):
+        raise CallRejected(f"{call.name}: {rejection}")
     return ending.result()
 
 

@@ -61,7 +61,7 @@ def _walk(function: Callable[..., Any], skipped: frozenset[str], *, with_data: b
             seen[id(value)] = value
             todo += _named_by(value, skipped)
             if isinstance(value, FunctionType):
-                parts += map(_instructions_of, _nested(value.__code__))
+                parts += map(_instructions_of, nested_code(value.__code__))
             elif with_data:
                 parts.append(_data_of(value))
     return parts, list(seen.values())
@@ -69,7 +69,7 @@ def _walk(function: Callable[..., Any], skipped: frozenset[str], *, with_data: b
 
 def _assigned_globals(objects: list[Any]) -> Iterator[str]:
     functions = (each for each in objects if isinstance(each, FunctionType))
-    for code in (code for function in functions for code in _nested(function.__code__)):
+    for code in (code for function in functions for code in nested_code(function.__code__)):
         if dis.opmap["STORE_GLOBAL"] in code.co_code[::2]:  # to disassemble is slow
             yield from (each.argval for each in dis.get_instructions(code) if each.opname == "STORE_GLOBAL")
 
@@ -108,11 +108,11 @@ def _data_of(value: Any) -> Any:
     return None
 
 
-def _nested(code: CodeType) -> Iterator[CodeType]:
+def nested_code(code: CodeType) -> Iterator[CodeType]:
     yield code
     for constant in code.co_consts:
         if isinstance(constant, CodeType):
-            yield from _nested(constant)
+            yield from nested_code(constant)
 
 
 def _instructions_of(code: CodeType) -> list[Any]:
@@ -129,7 +129,7 @@ def _named_by(value: Any, skipped: frozenset[str]) -> list[Any]:
         return []
     if is_library_file(value.__code__.co_filename):
         return [inspect.unwrap(value)]
-    names = sorted({name for code in _nested(value.__code__) for name in code.co_names} - skipped)
+    names = sorted({name for code in nested_code(value.__code__) for name in code.co_names} - skipped)
     found = [value.__globals__[name] for name in names if name in value.__globals__]
     for module in [each for each in found if isinstance(each, ModuleType) and is_own(each.__name__)]:
         found += [vars(module)[name] for name in names if name in vars(module)]

@@ -19,7 +19,7 @@ from pydantic_ai.toolsets import ToolsetTool
 
 from hexdag_lab.agents.llm.whole_inputs import WholeInputs
 from hexdag_lab.agents.models.config import Mind
-from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.errors import CallRejected, HexdagError
 from hexdag_lab.core.base.secrets import HIDDEN
 from hexdag_lab.core.runs.run import is_final
 from hexdag_lab.core.runs.steps import StepIntent
@@ -100,6 +100,8 @@ class AnswerCalls:
             except CallNotRun as skip:
                 turn.is_skipped = True
                 return str(skip)
+            except CallRejected as rejection:  # the model's tool has called a marked one
+                return str(rejection)
             except Exception as error:
                 if name in self._lab_tools:
                     await self._end_answer(turn)

@@ -94,7 +94,7 @@ def repeat_notices(state: RunState, events: Iterable[ev.Event]) -> Iterator[RunN
             yield RunNotice(f"{state.run} acts after an edit", f"{text}. {USE_A_DRY_RUN}")
         elif isinstance(event, ev.StepReached) and event.step.kind == "action" and not event.replays:
             earlier = steps.earlier_actions.get(event.step.digest)
-            if earlier:
+            if earlier and event.step.identity not in steps.failed_run_actions:  # people are asked about those
                 text = f"{event.node} repeats a call of {event.step.name} that has already run in {earlier}"
                 yield RunNotice(f"{state.run} repeats actions", safe_line(f"{text}. {advice}"))
 

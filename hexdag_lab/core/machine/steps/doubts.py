@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 from typing import NamedTuple
 
+from hexdag_lab.core.runs.injected_fields import list_fields
 from hexdag_lab.core.runs.question import HAS_FAILED, RUN_AGAIN, WAS_DONE, Ask, Question
 from hexdag_lab.core.runs.steps import StepIntent, call_text
 
@@ -33,7 +34,8 @@ def doubt_about(current: ScopePass, recorded: StepEntry, intent: StepIntent) -> 
     no_result = _why_no_result(recorded, intent)
     covers_all = not no_result and not recorded.is_superseded
     if not intent.has_inputs_of(recorded.intent):
-        change = "the inputs have changed since"
+        names = intent.changed_globals(recorded.intent)
+        change = f"its tool now reads another {list_fields(names)}" if names else "the inputs have changed since"
     elif recorded.is_superseded:
         change = "other actions have followed in its place"
     elif recorded.stamp.cleanups != current.scope.stamp.cleanups:

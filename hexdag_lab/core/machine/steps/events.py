@@ -6,7 +6,7 @@ from hexdag_lab.core.base.codec import record
 from hexdag_lab.core.machine.event import Event
 from hexdag_lab.core.runs.steps import SkipCause, StepIntent, StepOutcome, StepPlace
 
-from .record import StepEntry, StepState
+from .record import FailedRunAction, StepEntry, StepState
 
 
 @record
@@ -158,9 +158,12 @@ class MatchClosed(Event):
 
 @record
 class ActionsInherited(Event):
-    """A fork or a study takes over actions of its run, so that equal ones are replayed."""
+    """A fork or a study takes over actions of its run, so that equal ones are replayed.
+
+    A new run also learns those `of_failed_runs`, which count only once a person has said so."""
 
     actions: tuple[StepEntry, ...]
+    of_failed_runs: tuple[FailedRunAction, ...] = ()
 
 
 @record

@@ -54,6 +54,9 @@ def _action_adopted(state: RunState, e: ev.ActionAdopted) -> RunState:
     steps = note_actor(current.stored(scope).steps.with_entry(entry), entry)
     if e.takes and (match := steps.of_node(e.node).match) is not None:
         steps = steps.with_node(e.node, match=match._replace(taken=match.taken.set(e.takes, entry.id)))
+    if actions := steps.failed_run_actions.get(entry.intent.identity):
+        untaken = tuple(action for action in actions if action.entry.id != e.takes)
+        steps = steps._replace(failed_run_actions=steps.failed_run_actions.set(entry.intent.identity, untaken))
     return state._replace(steps=steps)
 
 

@@ -215,7 +215,11 @@ def _actions_inherited(state: RunState, e: ev.ActionsInherited) -> RunState:
         scope = scope._replace(item=place.item, tools=scope.tools.set(entry.key, entry.id))
         steps = steps.with_entry(entry).with_scope(entry.node, place.scope, scope)
         steps = note_actor(steps, replace(entry, version=0))  # the first version may have renamed its node
-    return state._replace(steps=steps)
+    by_identity = steps.failed_run_actions
+    for action in e.of_failed_runs:
+        identity = action.entry.intent.identity
+        by_identity = by_identity.set(identity, (*by_identity.get(identity, ()), action))
+    return state._replace(steps=steps._replace(failed_run_actions=by_identity))
 
 
 def _step_ended(state: RunState, e: ev.StepEnded) -> RunState:

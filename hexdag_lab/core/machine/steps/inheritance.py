@@ -12,7 +12,7 @@ from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.runs.steps import EarlierSteps, StepOutcome
 
 from .passes import short_digest
-from .record import StepEntry
+from .record import FailedRunAction, StepEntry
 from .replay_rules import RestartCounts
 
 MAX_IN_EVENT = 20  #: actions, because a store limits the size of a row
@@ -67,6 +67,23 @@ def inherit(step: Step, actions: Sequence[StepEntry]) -> None:
             renamed[entry.node].setdefault(root, short_digest(root, entry.id))  # in case the old key comes back
     for node, scopes in renamed.items():
         step.emit(ev.KeysRenamed, node=node, version=step.state.version, scopes=tuple(scopes.items()), by="")
+
+
+def actions_of_failed_runs(states: Sequence[RunState]) -> tuple[FailedRunAction, ...]:
+    """Return what some failed runs have done, or may have. They are given the oldest first."""
+    actions = {}
+    for state in states:
+        for entry in actions_to_inherit(state):
+            if entry.may_have_acted and not entry.is_superseded:
+                # A later run may have replayed it, or tried it again.
+                actions[entry.node, entry.intent.place.root, entry.key] = FailedRunAction(state.run, entry)
+    return tuple(actions.values())
+
+
+def learn_of_failed_runs(step: Step, actions: Sequence[FailedRunAction]) -> None:
+    """Journal their actions in a run that has just started."""
+    for start in range(0, len(actions), MAX_IN_EVENT):
+        step.emit(ev.ActionsInherited, actions=(), of_failed_runs=tuple(actions[start : start + MAX_IN_EVENT]))
 
 
 def steps_for_sandbox(study: RunState, node: str) -> EarlierSteps | None:

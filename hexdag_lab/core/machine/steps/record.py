@@ -317,6 +317,14 @@ class NodeSteps(NamedTuple):
     sub_agents: frozenset[str] = frozenset()
 
 
+@record
+class FailedRunAction:
+    """An action of an earlier run that had the same inputs, and that has failed or was given up."""
+
+    run: str
+    entry: StepEntry
+
+
 class NoteRestarts(NamedTuple):
     """What was at stake when notes started a node again. A note is given as the version that has brought it."""
 
@@ -363,6 +371,8 @@ class StepRecord(NamedTuple):
     node_waits: frozenset[str] = frozenset()
     voted: LayeredMap[FrozenDict[tuple[str, ...]]] = LayeredMap({})
     note_restarts: FrozenDict[NoteRestarts] = FrozenDict()
+    #: By `StepIntent.identity`, those whose results no call of this run has got.
+    failed_run_actions: LayeredMap[tuple[FailedRunAction, ...]] = LayeredMap({})
 
     def of_node(self, node: str) -> NodeSteps:
         return self.nodes.get(node, NEW_NODE)

@@ -169,6 +169,8 @@ def _is_same_step(state: RunState, scope: ScopeRecord, entry: StepEntry, intent:
         case = queue_of(state).cases[intent.place.item]
         original = state.steps.entries.get(case.receive_at(case.receives_read + intent.number).step)
         return original is not None and original.key == entry.key
+    if intent.changed_globals(then) and not intent.place.stage:
+        return False
     is_same_call = (then.key, then.digest) == (intent.key, intent.digest)
     return is_same_call and (then.subject, then.injected_ids) == (intent.subject, intent.injected_ids)
 

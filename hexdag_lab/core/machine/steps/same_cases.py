@@ -28,14 +28,14 @@ def adopt_action(announced: AnnouncedStep, match: CaseMatch) -> StepGrant | None
         return None
     equal = (entry for entry in _candidates(announced, match, intent.key, intent.digest) if _is_equal(entry, announced))
     if (found := next(equal, None)) is not None:
-        return _adopt(announced, found, intent.key)
+        return adopt(announced, found, intent.key)
     if any(entry.intent.name == intent.name for entry in current.left_out()):  # it needs a vote as it is
         return None
     if (found := next(_candidates(announced, match, intent.name), None)) is None:
         return None
     if not intent.is_quiet:  # another item may be about to make that very call
         return AGAIN
-    return _adopt(announced, found, found.key if current.tool(found.key) is None else found.id)
+    return adopt(announced, found, found.key if current.tool(found.key) is None else found.id)
 
 
 def _is_equal(entry: StepEntry, announced: AnnouncedStep) -> bool:
@@ -70,19 +70,15 @@ def _id_of_copy(current: ScopePass, entry: StepEntry, key: str = "") -> str:
     return short_digest(entry.id, current.node, current.place.scope, key)
 
 
-def _adopt(announced: AnnouncedStep, entry: StepEntry, key: str) -> StepGrant:
-    """Copies the action `entry` into the announced step's scope under `key`, and decides that step again."""
+def adopt(announced: AnnouncedStep, entry: StepEntry, key: str, *, is_same_case: bool = True) -> StepGrant:
+    """Copies the action `entry` into the announced step's scope under `key`, and decides that step again.
+
+    Unless it `is_same_case`, the copy keeps its inputs, so people are asked about it, and others may adopt it too."""
     step, current, new = announced.step, announced.current, announced.intent
     is_equal = key == new.key
-    intent = replace(
-        entry.intent,
-        id=_id_of_copy(current, entry, key if is_equal else ""),
-        place=new.place,
-        key=key,
-        inputs=new.inputs,
-        shared_inputs=new.shared_inputs,
-        params=new.params,
-    )
+    intent = replace(entry.intent, id=_id_of_copy(current, entry, key if is_equal else ""), place=new.place, key=key)
+    if is_same_case:
+        intent = replace(intent, inputs=new.inputs, shared_inputs=new.shared_inputs, params=new.params)
     outcome = entry.outcome or STILL_RUNNING
     copy = replace(
         entry,
@@ -99,7 +95,7 @@ def _adopt(announced: AnnouncedStep, entry: StepEntry, key: str) -> StepGrant:
         is_superseded=False,
         version=step.state.version,
     )
-    takes = entry.id if is_equal else ""
+    takes = entry.id if is_equal and is_same_case else ""
     step.emit(ev.ActionAdopted, node=current.node, version=copy.version, action=copy, takes=takes)
     announced.current = ScopePass.at(step.state, current.node, new.place, step.at)
     return announced.decide()

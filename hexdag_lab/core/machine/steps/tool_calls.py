@@ -33,6 +33,7 @@ from .announced import AGAIN, ONLY_REPLAY, AnnouncedStep, drop
 from .decisions import Lapse, first_of, rejections_of, why_lapsed
 from .doubts import Doubt, ask_about, doubt_about, is_harmless_to_repeat, shared_question
 from .equal_calls import match_by_injected
+from .failed_runs import ask_about_failed_run
 from .flagged_errors import flagged_try
 from .idempotency_keys import idempotency_key, last_try, new_idempotency_key
 from .noes import describe_later_note, describe_rejection, noes_of_people
@@ -100,7 +101,7 @@ class AnnouncedCall(AnnouncedStep):
             return self._repeat(failed, asked)
         if self.intent.place.stage:
             return self._begin()
-        return ask_about_other_scopes(self) or self._begin()
+        return ask_about_other_scopes(self) or ask_about_failed_run(self) or self._begin()
 
     def _is_still_true(self, recorded: StepEntry) -> bool:
         has_same_code = self.current.restart_since(recorded) in UNCHANGED or recorded.intent.code == self.intent.code
