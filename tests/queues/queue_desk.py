@@ -1,5 +1,7 @@
 """A small queue as its user sees it."""
 
+from contextlib import suppress
+
 import hexdag_lab as hx
 from tests.tools.desk import refund
 
@@ -10,7 +12,8 @@ def graph(word="a", greeting="hi"):
         if ticket == "bad" and word == "a":
             raise ValueError("cannot read it")
         if isinstance(ticket, dict) and "book" in ticket:
-            refund(ticket["book"], ticket["amount"])
+            with suppress(hx.CallRejected):
+                refund(ticket["book"], ticket["amount"])
         return {"word": word}
 
     @hx.node(each="solve")

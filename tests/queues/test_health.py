@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
-from contextlib import closing
+from contextlib import closing, suppress
 from dataclasses import replace
 from statistics import median
 
@@ -37,7 +37,8 @@ def solve(amount: int) -> int:
         raise ValueError("no such order")
     if amount == 7:
         hx.context().question("Is it lucky?", options=["yes", "no"])
-    pay(amount)
+    with suppress(hx.CallRejected):
+        pay(amount)
     return amount
 
 

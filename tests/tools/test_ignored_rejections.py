@@ -6,7 +6,8 @@ import textwrap
 import pytest
 
 import hexdag_lab as hx
-from tests.tools.desk import ME, error_of, lines, pay, refund, request, result, send, start
+from hexdag_lab.testing.endpoint import ScriptedEndpoint, ToolCall
+from tests.tools.desk import ME, error_of, lines, pay, refund, request, result, send, start, until
 
 #: It has no source, like the code of a cell on a worker.
 PROGRAM = """
@@ -80,6 +81,31 @@ def test_an_uncaught_rejection_fails_the_node_without_a_retry(lab, book):
     request(lab).vote(ME, "reject", reason="fraud")
     assert "CallRejected" in error_of(run)
     assert (lines(book), run.nodes["work"].attempt) == ([], 1)
+
+
+def test_a_case_that_fails_of_a_rejection_is_no_sign_of_an_outage(lab, book):
+    @hx.node(each="tickets")
+    def work(amount):
+        refund(book, amount)
+
+    desk = lab.queue("desk", hx.Dag.of(work))
+    desk.add({"T1": 60})
+    request(lab).vote(ME, "reject")
+    until(lambda: desk.cases["T1"].state == "failed")
+    assert desk.state.queue.failed_in_a_row == 0
+
+
+def test_the_model_of_an_agent_reads_a_rejection_that_its_tool_has_ignored(lab, book):
+    @hx.tool
+    def settle() -> str:
+        refund(book, 60)
+        return "We have refunded."
+
+    with ScriptedEndpoint(lambda prompt: "declined" if "fraud" in prompt else ToolCall("settle", {})) as model:
+        lab.add_agent(hx.LLMAgent("clerk", model="scripted", url=model.url, tools=[settle]))
+        run = start(lab, hx.task("clerk", "Settle the claim.", name="work"))
+        request(lab).vote(ME, "reject", reason="fraud")
+        assert result(run) == "declined"
 
 
 def test_a_tool_with_its_own_rejected_keeps_that(lab):

@@ -72,7 +72,7 @@ def test_calls_that_are_only_replayed_after_a_note_keep_their_no(lab, book):
 def test_only_a_later_note_that_was_read_lifts_a_no(lab, book, note_is):
     @hx.node
     def work(book):
-        refund(book, 99)
+        assert is_rejected(refund(book, 99))
         pass_gate(book)
         seen = notes() if note_is == "older than the no" else []
         return [is_rejected(refund(book, 99)), *(seen or notes())]

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+
 import pytest
 
 import hexdag_lab as hx
@@ -21,12 +23,14 @@ def publish(language: str) -> str:
 
 def edition():
     day = hx.context().question("Which day?", options=["Monday", "Friday"])
-    publish("Japanese".upper())
+    with suppress(hx.CallRejected):
+        publish("Japanese".upper())
     return day
 
 
 def work():
-    publish("Dutch")
+    with suppress(hx.CallRejected):
+        publish("Dutch")
 
 
 def patient():

@@ -27,7 +27,7 @@ from .tool_code import nested_code
 _SETTING_NAME = re.compile(r"^(max|min|n|num)_|(^|_)(app|file|log|model|tool)_")
 
 
-class _Names(NamedTuple):
+class _CodeNames(NamedTuple):
     """The variables, attributes and keys that some code mentions."""
 
     read: frozenset[str]
@@ -39,7 +39,7 @@ def read_case_globals(
 ) -> tuple[tuple[str, str], ...]:
     """Return `StepIntent.case_globals` for a tool."""
     functions = _own_functions(function)
-    names = _Names(
+    names = _CodeNames(
         read=frozenset().union(*(_names_in(each.__code__).read for each in functions)),
         written=frozenset().union(*(_names_in(each.__code__).written for each in functions)),
     )
@@ -103,14 +103,14 @@ def _variables_of(function: FunctionType) -> dict[str, Any]:
 
 
 @lru_cache(maxsize=1024)
-def _names_in(outer_code: CodeType) -> _Names:
+def _names_in(outer_code: CodeType) -> _CodeNames:
     read = set[str]()
     written = set[str]()
     for code in nested_code(outer_code):
         read.update(code.co_names)
         read.update(constant for constant in code.co_consts if isinstance(constant, str))
         written.update(_assigned_names(code, outer_code.co_freevars))
-    return _Names(frozenset(read), frozenset(written))
+    return _CodeNames(frozenset(read), frozenset(written))
 
 
 def _assigned_names(code: CodeType, enclosed_names: tuple[str, ...]) -> Iterator[str]:
@@ -128,7 +128,7 @@ def _assigned_names(code: CodeType, enclosed_names: tuple[str, ...]) -> Iterator
             yield f"{owner}.{third.argval}"
 
 
-def _case_fields(path: tuple[str, ...], value: Any, names: _Names) -> Iterator[tuple[str, Any]]:
+def _case_fields(path: tuple[str, ...], value: Any, names: _CodeNames) -> Iterator[tuple[str, Any]]:
     """Yield the plain values in a variable that name the case, with names such as "CONFIG.account_id"."""
     name = path[-1]
     is_state = ".".join(path[-2:]) in names.written or (len(path) > 1 and f"self.{name}" in names.written)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+
 import hexdag_lab as hx
 from hexdag_lab.core.machine import invariants
 from tests.queues.walking import ME, PATIENCE
@@ -24,7 +26,8 @@ def make_dag(edition=0, *, limit=100):
         if invoice.get("listens"):
             hx.context().receive()
         if invoice["amount"] > 1:
-            pay(invoice["amount"])
+            with suppress(hx.CallRejected):
+                pay(invoice["amount"])
         return invoice.get("answer", "polite")
 
     return hx.Dag.of(solve)

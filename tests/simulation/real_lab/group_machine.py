@@ -3,6 +3,7 @@
 import itertools
 import json
 from collections import defaultdict
+from contextlib import suppress
 from random import Random
 
 import hexdag_lab as hx
@@ -27,7 +28,8 @@ def talk(message, book, fixed, edition):
         write(book, f"reads {ctx.item} {turn} {message['id']}")
         mail(book, ctx.item, f"{turn} {message['id']}")
         if message["text"] == "refund":
-            refund(book, message["id"], 500)
+            with suppress(hx.CallRejected):
+                refund(book, message["id"], 500)
         if message["text"] == "crash" and message["id"] not in fixed:
             raise ValueError("a bug")
         if message["text"] == "bye":

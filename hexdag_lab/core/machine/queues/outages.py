@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from hexdag_lab.core.base.errors import CallRejected
 from hexdag_lab.core.runs.cases import CaseRecord
 from hexdag_lab.core.runs.run import backoff
 
@@ -43,6 +44,8 @@ def after_end(queue: QueueState, case: CaseRecord) -> QueueState:
         outage = outage._replace(probe="")
     is_bad_input = not case.leases  # it has failed on arrival, which says nothing about the others
     if case.state == "cancelled" or case.failure is None or is_bad_input:
+        return queue._replace(outage=outage)
+    if case.failure.kind == CallRejected.__name__:  # voters have said no, and nothing is down
         return queue._replace(outage=outage)
     failed = queue.failed_in_a_row + 1
     if outage is None and failed >= MAX_FAILED_IN_A_ROW:
