@@ -101,7 +101,7 @@ def test_no_contract_is_excused() -> None:
 
 
 #: imported only where the user's own value or environment has brought them
-BROUGHT_BY_THE_USER = {"botocore", "polars", "pyarrow", "pytz", "requests", "sklearn", "torch"}
+BROUGHT_BY_THE_USER = {"botocore", "duckdb", "polars", "pyarrow", "pytz", "requests", "sklearn", "sqlalchemy", "torch"}
 #: modules whose package is a fixed part of a declared one
 PARTS = {"distributed": "dask", "mcp_types": "mcp", "annotationlib": "hexdag-lab"}  # the last is of Python 3.14
 

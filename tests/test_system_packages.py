@@ -14,7 +14,7 @@ SWITCH = "HEXDAG_NO_SYSTEM_PACKAGES"
 
 
 class Machine:
-    """A copy of the scripts, on a machine without Chromium, Redis and etcd, whose Python cannot make environments."""
+    """A copy of the scripts, on a machine without Chromium and the servers, whose Python cannot make environments."""
 
     def __init__(self, home: Path) -> None:
         self.home, self.bin = home, home / "bin"
@@ -54,7 +54,8 @@ def test_root_gets_the_packages_that_the_readme_names(machine: Machine, variable
     machine.run(".ci/bootstrap", ".venv", "python", **variables)
     assert done.returncode == 0
     assert SWITCH in done.stdout
-    assert machine.installed() == ["chromium", "redis-server", "etcd-server", "fonts-dejavu-core", "python3.11-venv"]
+    servers = ["redis-server", "etcd-server", "postgresql"]
+    assert machine.installed() == ["chromium", *servers, "fonts-dejavu-core", "python3.11-venv"]
     readme = (ROOT / "README.md").read_text("utf-8")
     assert [name for name in machine.installed() if f"`{name.replace('3.11', '3.X')}`" not in readme] == []
     assert f"{SWITCH}=1 make test-all" in readme
@@ -63,7 +64,7 @@ def test_root_gets_the_packages_that_the_readme_names(machine: Machine, variable
 def test_with_the_variable_apt_is_not_called_and_the_tests_go_on(machine: Machine) -> None:
     done = machine.run(".ci/packages", **{SWITCH: "1"})
     assert (done.returncode, machine.apt_calls()) == (0, [])
-    assert "tests that need chromium redis-server etcd-server are skipped" in done.stdout
+    assert "tests that need chromium redis-server etcd-server postgresql are skipped" in done.stdout
 
 
 def test_with_the_variable_a_python_without_venv_is_told_what_it_lacks(machine: Machine) -> None:

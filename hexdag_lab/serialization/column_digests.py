@@ -1,4 +1,4 @@
-"""Tells whether code that was written for one value is meant for another: they have the same columns and paths."""
+"""Tells whether code that was written for one value is meant for another: they have the same columns and sources."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from typing import Any
 
 from hexdag_lab.core.base.canon import hash_of
 
+from .data_sources import DataSource
 from .data_values import is_table
 
 MAX_DEPTH = 4  #: levels of lists and dicts that are searched, since a list may contain itself
@@ -21,6 +22,8 @@ def columns_digest(value: Any, folder: str = "") -> str:
 def _columns(value: Any, folder: str, depth: int) -> set[str]:
     if isinstance(value, PurePath):
         return {f"path {os.path.realpath(PurePath(folder, value))}"}
+    if isinstance(value, DataSource):
+        return {f"source {value.identity()}"}
     if is_table(value):
         return {f"column {name!r}" for name in _names_in_table(value)}
     if not depth:

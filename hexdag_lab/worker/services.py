@@ -63,6 +63,7 @@ class WorkerServices(NamedTuple):
     ask_directly: Callable[[str, CallsReported], Grants | None] | None = None  #: see `DirectLine.ask`
     wrap_link: Callable[[LabLink], LabLink] = lambda link: link  #: see `DryJob`
     surroundings: Surroundings | None = None  #: those of the user's program, if this worker has taken them
+    gets_logins: bool = True  #: False in a sandbox, and on a cluster that is not the lab's own
 
 
 #: Those of the running attempt, if its node computes. It starts sandboxes with them.

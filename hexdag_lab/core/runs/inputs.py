@@ -11,12 +11,21 @@ from hexdag_lab.core.dag.tasks import is_task
 
 from .value import ValueRef
 
+LOGIN = "a connection to "  #: with a server's address, what a node `waits_for`. No request has a space in its id
+
 
 def taken(entry: Entry, inputs: Mapping[str, ValueRef]) -> list[str]:
     """Return the inputs that fill a node's parameters: "node.param", or "param" if nothing else fills it."""
     if entry.spec.answer is not None and names_no_input(entry):
         return list(inputs)
     return list(taken_by_parameter(entry, inputs).values())
+
+
+def servers_of(dag: Dag, name: str, inputs: Mapping[str, ValueRef]) -> list[str]:
+    """Return the addresses of the database servers among a node's inputs."""
+    entry = dag.entries[name]
+    keys = shared_inputs(dag, inputs) if names_no_input(entry) else taken_by_parameter(entry, inputs).values()
+    return [address for key in keys for address in inputs[key].servers]
 
 
 def names_no_input(entry: Entry) -> bool:

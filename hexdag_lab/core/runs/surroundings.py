@@ -34,6 +34,7 @@ class Surroundings:
         assigned: What the program has assigned on anything imported.
         modules: The files of the user's modules that a version of a queue holds; None for any other run.
         defaults: For such a version, hashes of its libraries' plain variables. To assign one of those is no change.
+        logins: How to connect to the database servers that the program has given, by address. Each is a pickle.
     """
 
     directory: str
@@ -47,6 +48,7 @@ class Surroundings:
     assigned: tuple[AssignedSetting, ...] = field(default=(), repr=False)
     modules: bytes | None = field(default=None, repr=False)
     defaults: frozenset[str] = field(default=frozenset(), repr=False)
+    logins: Mapping[str, bytes] = field(default_factory=dict, repr=False)
 
     def described(self, imports: Iterable[str] = ()) -> WorkerSurroundings:
         """Return what is needed to compare these surroundings with others. `imports`: a node's own modules."""
@@ -85,6 +87,11 @@ class Surroundings:
         if variable in self.environment:
             return _mark(variable, self.environment[variable]) not in found.marks
         return variable in found.variables
+
+
+def with_all_fields(stored: Surroundings) -> Surroundings:
+    """Give the default to each field that did not exist when some surroundings were pickled."""
+    return Surroundings(**{name: getattr(stored, name) for name in Surroundings.__slots__ if hasattr(stored, name)})
 
 
 @record

@@ -19,6 +19,7 @@ from functools import partial
 from typing import Any, Protocol, TypeVar
 
 from hexdag_lab.core.base.errors import HexdagError, StoreUnavailable
+from hexdag_lab.core.machine.questions.questions import awaited_servers
 from hexdag_lab.core.runs.surroundings import RunNotice, Surroundings
 from hexdag_lab.lab.kernel import current_shell
 from hexdag_lab.ports import CommitRefused, Store
@@ -28,7 +29,7 @@ from hexdag_lab.runtime.journal.hmac_key import HmacKey
 from hexdag_lab.runtime.stores import owner_id
 from hexdag_lab.worker.process.seeded_states import NUMPY, numpy_is_seeded
 from hexdag_lab.worker.surroundings.context_models import context_notices
-from hexdag_lab.worker.surroundings.process import here
+from hexdag_lab.worker.surroundings.process import here, known_logins
 from hexdag_lab.worker.surroundings.settings import remember_main_thread
 
 from .client import LabClient
@@ -179,11 +180,20 @@ class SharedSurroundings:
                 for run, _ in now.items() - seen.items():
                     await self._fetch(run, store)
                 seen = now
+                await self._share_awaited_logins(store)
             if self._pending and self._events is None:
                 try:
                     await asyncio.to_thread(self.show)
                 except Warning as warning:  # a filter has made it an error, and there is no caller to raise it to
                     _log.warning("%s", warning)
+
+    async def _share_awaited_logins(self, store: Store) -> None:
+        """Give a run the login for which a node waits, as soon as this process has it."""
+        for run, state in list(self._held.states().items()):
+            if run in self._runs and known_logins and known_logins.keys() & awaited_servers(state):
+                holder, _ = await holder_of(store, run, self._hmac_key)
+                if holder is not None and holder.process == self._process:
+                    await self._share(run, replace(holder.surroundings, logins=dict(known_logins)), False, store)
 
     def close(self) -> None:
         """Stop listening to the cells of a notebook."""

@@ -19,6 +19,7 @@ from hexdag_lab.runtime.artifacts.shipping import Shipping
 from hexdag_lab.serialization.data_values import leaves_of
 from hexdag_lab.serialization.picture import Picture
 from hexdag_lab.worker.code_inputs import secret_in
+from hexdag_lab.worker.databases.database import with_databases
 
 from .live_inputs import value_digest
 
@@ -40,6 +41,10 @@ class TakenValue(NamedTuple):
 def take_value(variable: str, value: Any) -> TakenValue:
     """Return a value as a question gets it. Raises `Refused` if an agent must not get it, or could not use it."""
     value = Picture.replace_figures(value)  # as in an answer's result, which this is after *Take the code*
+    try:
+        value = with_databases(value)
+    except Refused as refused:
+        raise Refused(f"{variable}: {refused.message}", rule=refused.rule, fix=refused.fix) from None
     for leaf in leaves_of(value):
         if (unfit := _why_unfit(leaf)) is not None:
             verb = "is" if leaf is value else "holds"
@@ -59,7 +64,7 @@ def _why_unfit(value: Any) -> tuple[str, str] | None:
     if isinstance(value, IOBase):
         return "a file object", READ_FIRST
     if hasattr(kind, "cursor") or hasattr(kind, "fetchall") or hasattr(kind, "raw_connection"):  # PEP 249, SQLAlchemy
-        return "a database connection", "read the rows first, as with pd.read_sql(…), and name that table"
+        return "a cursor or a query's result", "name its connection or engine, or read the rows into a table"
     if isinstance(value, Node | NodeSpec):
         return f"the node {value.name}", "name that node itself in the brackets"
     if is_live(value) or value is os.environ:
@@ -77,7 +82,7 @@ def kept_value(shipping: Shipping, state: RunState, name: str, taken: TakenValue
         if _stored_digest(shipping, kept) == digest and shipping.renew(kept):
             return kept
     try:
-        kept = shipping.keep(value)
+        kept = shipping.keep_input(value)
     except SchemaError as error:
         raise Refused(f"{variable} cannot be stored ({error})", rule="question-input", fix=READ_FIRST) from None
     _digests[kept.sha256] = digest

@@ -27,6 +27,7 @@ from hexdag_lab.core.dag.structure.entry import Entry
 from hexdag_lab.core.machine.explain.answers import exported_answer
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.lab.kernel import run_variable
+from hexdag_lab.worker.databases.database import is_connection
 
 #: the methods with which lists, dicts, sets, arrays and tables change themselves
 _MUTATORS = frozenset(
@@ -64,8 +65,11 @@ def take_answer(state: RunState, name: str, other_cells: Sequence[str], variable
     for wire in entry.wires:
         if wire.param is not None:
             arguments[wire.param] = _result_of(wire.up, state.run, code_cells, variables)
+    if databases := {param: text for param in arguments if (text := _as_database(arguments[param], variables))}:
+        code = f"import hexdag_lab as hx\n{code}"
+        arguments |= databases
     # In the sandbox the function had copies. Here it would change the user's own tables.
-    if changed := _changed_parameters(code, set(arguments)):
+    if changed := _changed_parameters(code, arguments.keys() - databases.keys()):
         code = f"from copy import deepcopy\n{code}"
         arguments |= {param: f"deepcopy({arguments[param]})" for param in changed}
 
@@ -88,6 +92,24 @@ def _mentions(cell: str, name: str) -> bool:
 def _variables_for(entry: Entry) -> dict[str, str]:
     """Return the variable for each parameter that the lab has filled. A question's inputs keep their names."""
     return {param.name: param.name for param in entry.spec.code.params if param.required}
+
+
+def _as_database(variable: str, variables: Mapping[str, object]) -> str:
+    """Return the expression that gives a variable's connections as the function has got them; empty if it has none."""
+    value = variables.get(variable)
+    if is_connection(value):
+        return f"hx.Database({variable})"
+    if isinstance(value, dict) and any(map(is_connection, value.values())):
+        items = (f"{key!r}: {_item_as_database(variable, key, item)}" for key, item in value.items())
+        return f"{{{', '.join(items)}}}"
+    if isinstance(value, list | tuple) and any(map(is_connection, value)):
+        return f"[{', '.join(_item_as_database(variable, *pair) for pair in enumerate(value))}]"
+    return ""
+
+
+def _item_as_database(variable: str, key: object, item: object) -> str:
+    expression = f"{variable}[{key!r}]"
+    return f"hx.Database({expression})" if is_connection(item) else expression
 
 
 def _result_of(node: str, run_id: str, cells: Sequence[str], variables: Mapping[str, object]) -> str:

@@ -7,6 +7,7 @@ response and an empty frame, or with "send", after which the sandbox sends the h
 from __future__ import annotations
 
 import json
+import os
 import socket
 from contextlib import suppress
 
@@ -55,3 +56,14 @@ class BrokerLine:
 
     def close(self) -> None:
         self._socket.close()
+
+
+def line_of(descriptors: list[int]) -> BrokerLine | None:
+    """Return the line that a sandbox has sent through its door; None if it has sent no socket."""
+    if not descriptors:
+        return None
+    try:
+        return BrokerLine(socket.socket(fileno=descriptors[0]))
+    except OSError:  # it is no socket
+        os.close(descriptors[0])
+        return None

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 import socket
 import threading
 from collections.abc import Iterable, Mapping
@@ -24,7 +23,7 @@ from hexdag_lab.model_calls.recorder import CallEnd, MadeResponse, Recorder, Ret
 from hexdag_lab.model_calls.request import MIN_SECRET_LENGTH, ModelRequest, is_stand_in
 from hexdag_lab.model_calls.response import ResponseReader, read_response
 
-from .line import BrokerLine
+from .line import BrokerLine, line_of
 from .rules import find_route, objection_to
 
 if TYPE_CHECKING:
@@ -96,7 +95,7 @@ class Broker:
     def _accept(self) -> None:
         with self._ours, suppress(OSError):
             while self._places.acquire() and (received := socket.recv_fds(self._ours, 1, 1))[0]:
-                line = _line_of(received[1])
+                line = line_of(received[1])
                 if line is None:
                     self._places.release()
                 else:
@@ -215,16 +214,6 @@ def _make_client() -> httpx2.Client:
     no_cookies = CookieJar(DefaultCookiePolicy(allowed_domains=[]))
     limits = httpx2.Limits(max_connections=None)
     return httpx2.Client(timeout=TIMEOUT, follow_redirects=False, cookies=no_cookies, limits=limits)
-
-
-def _line_of(descriptors: list[int]) -> BrokerLine | None:
-    if not descriptors:
-        return None
-    try:
-        return BrokerLine(socket.socket(fileno=descriptors[0]))
-    except OSError:  # it is no socket
-        os.close(descriptors[0])
-        return None
 
 
 def _request_of(head: Json, content: bytes) -> ModelRequest | None:

@@ -11,7 +11,7 @@ from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.machine.state import Version
 from hexdag_lab.core.runs.pinned import pin_name
-from hexdag_lab.core.runs.surroundings import Surroundings
+from hexdag_lab.core.runs.surroundings import Surroundings, with_all_fields
 from hexdag_lab.pickling import module_files
 from hexdag_lab.pickling.ship import modules_in
 from hexdag_lab.pickling.stored_pickles import load_stored
@@ -29,7 +29,8 @@ async def read_pins(store: Store, run: str, hmac_key: HmacKey) -> tuple[Pins, in
     if value is None:
         return {}, 0
     data = hmac_key.decrypt("pins", value.data, run.encode())
-    return {} if data is None else load_stored(zlib.decompress(data)), value.rev
+    pins: Pins = {} if data is None else load_stored(zlib.decompress(data))
+    return {name: with_all_fields(pinned) for name, pinned in pins.items()}, value.rev
 
 
 def encrypt_pins(pins: Pins, run: str, hmac_key: HmacKey) -> bytes:

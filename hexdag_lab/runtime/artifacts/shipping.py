@@ -64,7 +64,7 @@ from hexdag_lab.pickling.ship import (
 from hexdag_lab.pickling.tool_marks import with_tools
 from hexdag_lab.ports import Blobs
 from hexdag_lab.runtime.journal.hmac_key import HmacKey
-from hexdag_lab.serialization import stored
+from hexdag_lab.serialization import data_values, stored
 from hexdag_lab.worker.agent_node import given_to
 
 CODE_CACHE = 64 * 2**20  #: bytes of code that are kept in memory
@@ -448,6 +448,17 @@ class Shipping:
     def keep(self, value: Any) -> ValueRef:
         """Sign a value. A large one is written to the blob store."""
         return self.key.value(stored.keep(value, self.blobs.put))
+
+    def keep_input(self, value: Any) -> ValueRef:
+        """Like `keep`, for what a person gives to a run. Raises `Refused` for a database that agents cannot use."""
+        if not data_values.leaves_of(value):
+            return self.keep(value)
+        from hexdag_lab.worker.databases.database import Database, servers_among, with_databases  # few runs need it
+
+        value = with_databases(value)
+        databases = [leaf for leaf in data_values.leaves_of(value) if isinstance(leaf, Database)]
+        addresses = sorted({server.address for server in servers_among(databases)})
+        return self.keep(value)._replace(is_database=bool(databases), servers=tuple(addresses))
 
     def seal(self, ref: ValueRef) -> ValueRef:
         """Sign a value from one of the lab's workers."""

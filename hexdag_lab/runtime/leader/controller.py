@@ -27,6 +27,7 @@ from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.events import AnyEvent
 from hexdag_lab.core.machine.explain.dry_runs import repeat_notices
 from hexdag_lab.core.machine.model_calls.new_samples import sample_notices
+from hexdag_lab.core.machine.questions.questions import awaited_servers
 from hexdag_lab.core.machine.queues import closing as queue_closing
 from hexdag_lab.core.machine.queues import leases as case_leases
 from hexdag_lab.core.machine.state import RunState
@@ -43,7 +44,7 @@ from hexdag_lab.runtime.agents.stored_catalog import load_catalog
 from hexdag_lab.runtime.artifacts.cache import Cache
 from hexdag_lab.runtime.artifacts.results import Results, Tell, previews_made
 from hexdag_lab.runtime.artifacts.shipping import Shipping
-from hexdag_lab.runtime.artifacts.stored_surroundings import RunSurroundings
+from hexdag_lab.runtime.artifacts.stored_surroundings import FRESH, RunSurroundings
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.journal.agent_keys import Keys
 from hexdag_lab.runtime.journal.compaction import Compaction, keep_compact
@@ -171,6 +172,7 @@ class Controller:
         self._task(keep_compact(compaction, lambda: self._runs.live))
         self._task(keep_archived(self._shipping.blobs, lambda: self._runs.live, self.command))
         self._task(keep_checked(self._shipping, lambda: self._runs.live, self.command))
+        self._task(self._keep_looking_for_logins())
         if isinstance(self._pool, Adapting):
             self._task(self._keep_adapting(self._pool))
         if not wait_for_pool:
@@ -191,6 +193,16 @@ class Controller:
             await self._lead.keep()
         except HexdagError as error:
             self.fail(error)
+
+    async def _keep_looking_for_logins(self) -> None:
+        """Resume the nodes that wait for a database's server, once the process that holds their run can connect."""
+        while True:
+            await asyncio.sleep(FRESH)
+            for run, state in list(self._runs.live.items()):
+                for address in awaited_servers(state):
+                    await self._surroundings.update(run)
+                    if self._surroundings.has_login(run, address):
+                        self.put(run, ms.LoginGiven(time.time(), address))
 
     async def _keep_adapting(self, pool: Adapting) -> None:
         while True:

@@ -55,7 +55,7 @@ from hexdag_lab.worker.safepoint import Answers
 from hexdag_lab.worker.sandbox import confine
 from hexdag_lab.worker.surroundings import in_process
 from hexdag_lab.worker.surroundings.attempt import execute_watched
-from hexdag_lab.worker.surroundings.process import here
+from hexdag_lab.worker.surroundings.process import here, known_logins
 from hexdag_lab.worker.versions import Versions
 
 from .priority import FIRST, Priorities, Priority
@@ -152,6 +152,7 @@ class InlinePool:
             return
         is_from_this_process = (surroundings.host, surroundings.pid) == (socket.gethostname(), os.getpid())
         if not is_from_this_process:
+            known_logins.update(surroundings.logins)
             actual = here(of_main_thread=False)  # the settings that the pool's threads have
         elif surroundings.settings.get("sklearn"):
             # The pool's threads share this process's settings, except scikit-learn's, which are per thread.

@@ -206,6 +206,8 @@ class AttemptRunner:
         scope = f"{self._topic}/{task.run}"
         files = modules_in(code)
         wanted = self._wanted(surroundings)
+        if wanted is None:
+            world = world._replace(gets_logins=False)
         held = self._held_modules(surroundings)
         if held is not None:  # code that two versions have in common must not share what it has imported
             scope = f"{scope}/{surroundings}"

@@ -17,7 +17,7 @@ from hexdag_lab.support.import_hooks import on_import
 from hexdag_lab.worker.files.audit_hook import database_file
 
 from .limits import MOST_FILE
-from .stand_in import StandInFolder
+from .stand_in import StandInFolder, is_closed_with_log
 
 
 def open_databases_in(stand_in: StandInFolder) -> None:
@@ -38,6 +38,8 @@ def _connect_sqlite(
     original = stand_in.allowed_file(database_file(name))
     if original is None:
         return connect(database, *args, **options)
+    if "mode=ro" in name and is_closed_with_log(original):  # it has all its rows, and needs no copy, however large
+        return connect(f"file:{quote(original)}?immutable=1", *args, **options)
     stand_in.prepare_database(original)
     twin = stand_in.twin(original)
     if name.startswith("file:"):

@@ -43,6 +43,7 @@ class Job(NamedTuple):
         threads: Its share of the cores, as in `ThreadLimits`.
         shared: The large inputs.
         has_broker: Whether its calls of models go to a broker.
+        has_query_broker: Whether its door leads to a `QueryBroker` instead.
         stand_ins: The variables that let the clients of those models be built, without the keys.
     """
 
@@ -57,6 +58,7 @@ class Job(NamedTuple):
     threads: int
     shared: tuple[SharedInput, ...] = ()
     has_broker: bool = False
+    has_query_broker: bool = False
     stand_ins: Mapping[str, str] = {}
     assigned: tuple[AssignedSetting, ...] = ()
 

@@ -40,8 +40,8 @@ MAX_UNWINDING = 10.0  #: seconds that the end of a stopped attempt waits for its
 
 
 class AttemptSuspended(BaseException):
-    """Ends an attempt that waits for a proposal, for an answer to what it `asks`, or for money, or that `gave_up` its
-    wait in place. A BaseException, so that `except Exception` does not catch it."""
+    """Ends an attempt that waits for a proposal, for an answer to what it `asks`, for money or for a login, or that
+    `gave_up` its wait in place. A BaseException, so that `except Exception` does not catch it."""
 
     def __init__(
         self,
@@ -49,9 +49,11 @@ class AttemptSuspended(BaseException):
         asks: Ask | None = None,
         *,
         lacks_money: str = "",
+        lacks_login: str = "",
         step: StepIntent | None = None,
         gave_up: str = "",
     ) -> None:
+        self.lacks_login = lacks_login
         self.proposal, self.asks, self.lacks_money, self.step, self.gave_up = proposal, asks, lacks_money, step, gave_up
         super().__init__(proposal)
 

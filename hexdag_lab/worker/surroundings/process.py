@@ -35,6 +35,9 @@ _NOT_THE_USERS = (
 )  # fmt: skip
 _HOMES = ("joblib.externals.loky.reusable_executor", "loky.reusable_executor")
 
+known_logins: dict[str, bytes] = {}
+"""The `Surroundings.logins` of this process."""
+
 
 def here(
     *, of_main_thread: bool = True, has_program: bool = True, known: Iterable[AssignedSetting] = ()
@@ -59,6 +62,7 @@ def here(
         python=sys.prefix,
         pid=os.getpid(),
         assigned=assignments,
+        logins=dict(known_logins),
     )
 
 
@@ -118,6 +122,8 @@ class WorkerProcess:
         if other:
             self._held.serve(wanted.modules or b"")
             end_joblib_pool()
+            known_logins.clear()
+            known_logins.update(wanted.logins)
         if other or _raw_environment() != self._variables:
             set_environment({**wanted.environment, "MPLBACKEND": settings.BACKEND})
             self._variables = dict(_raw_environment())

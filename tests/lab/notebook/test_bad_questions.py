@@ -18,6 +18,7 @@ sales = [1, 2, 3]
 file = open("sales.csv", "w+")
 database = sqlite3.connect(":memory:")
 cursor = database.cursor()
+database.close()
 nested = {"rows": [file]}
 rows = (row for row in sales)
 api_key = "made-up-4f9a8b7c6d5e4f3a"
@@ -37,8 +38,8 @@ BAD_CELLS = {
     "total(json)": "json is a module",
     "total(file)": "file is a file object",
     "total(nested)": "nested holds a file object",
-    "total(database)": "database is a database connection",
-    "total(cursor)": "cursor is a database connection",
+    "total(database)": "database: the SQLite connection cannot be used",
+    "total(cursor)": "cursor is a cursor",
     "total(lab)": "lab is a live Lab",
     "total(environment)": "environment is a live",
     "total(api_key)": "api_key holds a key",
@@ -68,7 +69,7 @@ def test_a_bad_line_or_input_starts_no_run_and_calls_no_model(notebook, team):  
     with pytest.raises(UsageError, match="rows cannot be stored"):
         notebook.cell("%%ask total(rows)\nCompute <1>")
     assert (notebook.get("[row.nodes for row in lab.runs()]"), team.calls) == ([0], 0)
-    notebook.cell("file.close(), database.close()")
+    notebook.cell("file.close()")
 
 
 def test_without_a_lab_or_an_analyst_the_error_has_lines_that_work(notebook, team):  # noqa: F811

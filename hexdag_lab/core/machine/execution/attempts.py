@@ -42,6 +42,7 @@ from hexdag_lab.core.machine.steps.earlier import earlier_steps
 from hexdag_lab.core.proposals.proposal import ProposalState
 from hexdag_lab.core.runs.attempt import Input, Task, content_of
 from hexdag_lab.core.runs.computation import RUNS_ANSWER
+from hexdag_lab.core.runs.inputs import LOGIN
 from hexdag_lab.core.runs.items import MapInstructions
 from hexdag_lab.core.runs.model_calls import DEFAULT_MODELS, CallSettings
 from hexdag_lab.core.runs.region import Reach, regions_of
@@ -684,7 +685,7 @@ def suspended(step: Step, message: ms.Suspended, record: NodeRecord) -> None:
     step.take_back_below(message.node, f"upstream {message.node} waits for a decision")
     if premature(step, message.node, record, "it suspended"):
         return
-    waits_for = message.proposal
+    waits_for = LOGIN + message.lacks_login if message.lacks_login else message.proposal
     if message.asks is not None:
         waits_for = ask(
             step, message.node, message.proposal, message.asks, None if message.step is None else message.step.place
@@ -695,13 +696,17 @@ def suspended(step: Step, message: ms.Suspended, record: NodeRecord) -> None:
             ev.StepReached, node=message.node, version=version, step=message.step, state="waiting", request=waits_for
         )
     step.emit(ev.NodeSuspended, node=message.node, version=step.state.version, waits_for=waits_for, saved=message.saved)
-    if message.asks is not None:
+    if message.asks is not None or message.lacks_login:
         return
     proposal = step.state.proposals.get(message.proposal)
     if proposal is None:
         resume(step, message.proposal, ProposalState.REJECTED)
     elif proposal.terminal:
         resume(step, message.proposal, proposal.state)
+
+
+def login_given(step: Step, message: ms.LoginGiven) -> None:
+    resume(step, LOGIN + message.address, "connected")
 
 
 def pool_changed(step: Step, message: ms.PoolChanged) -> None:

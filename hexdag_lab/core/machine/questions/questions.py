@@ -17,6 +17,7 @@ from hexdag_lab.core.machine.proposals import signatures
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.machine.steps.passes import ScopePass
+from hexdag_lab.core.runs.inputs import LOGIN
 from hexdag_lab.core.runs.question import Ask, Question, misfit, same_question
 from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.core.runs.steps import MAX_ARGUMENTS, StepPlace, call_text
@@ -198,6 +199,17 @@ def missing(step: Step, m: ms.AnswererAbsent) -> None:
 
 
 # -- Nodes that wait for people or agents: see `resume`.
+
+
+def awaited_servers(state: RunState) -> dict[str, str]:
+    """Return the addresses of the database servers for whose login a node waits, each with one such node."""
+    waits = ((id_, name) for id_, names in state.waiters.items() if id_.startswith(LOGIN) for name in names)
+    records = ((id_, name, state.nodes[name]) for id_, name in waits if name in state.nodes)
+    return {
+        id_.removeprefix(LOGIN): name
+        for id_, name, record in records
+        if record.state is NodeState.SUSPENDED and record.waits_for == id_
+    }
 
 
 def resume(step: Step, id_: str, decision: str) -> None:

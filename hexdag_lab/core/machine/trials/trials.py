@@ -29,7 +29,7 @@ from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.core.proposals.tool_call import only_by_its_node
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.budget import Budget
-from hexdag_lab.core.runs.inputs import taken
+from hexdag_lab.core.runs.inputs import LOGIN, taken
 from hexdag_lab.core.runs.reuse import Made
 from hexdag_lab.core.runs.run import SETTLED, Failure, NodeState, Trial, Tried
 from hexdag_lab.core.votes.agent import Role
@@ -330,6 +330,9 @@ def _ended(tried: Tried, m: Any) -> Tried | None:
             return replace(
                 tried, state=NodeState.FAILED, why=m.lacks_money, failure=Failure("OverBudget", m.lacks_money)
             )
+        case ms.Suspended() if m.lacks_login:
+            why = f"it needs {LOGIN}{m.lacks_login}, which no process has now"
+            return replace(tried, state=NodeState.FAILED, why=why, failure=Failure("Suspended", why))
         case ms.Suspended():
             return replace(tried, state=NodeState.FAILED, why=WAITS, failure=Failure("Suspended", WAITS))
         case ms.Lost():
