@@ -82,6 +82,7 @@ if TYPE_CHECKING:
     from .scores.score import Score, score
     from .serialization.picture import Picture
     from .worker import Note, Rejected, RunContext, context, question, speaker, tool
+    from .worker.databases.database import Database
     from .worker.sandbox.taken_code import plain_result
 
 __version__ = "0.11.0"
@@ -100,6 +101,7 @@ __all__ = [
     "CycleError",
     "Dag",
     "DagError",
+    "Database",
     "Deadline",
     "Delegate",
     "Diff",
@@ -227,6 +229,7 @@ _NAMES = {
     ".judge.built_in_agents.prompt_writer.agent": "PromptWriter",
     ".judge.built_in_agents.tuner.agent": "Tuner",
     ".worker": "Note Rejected RunContext context question speaker tool",
+    ".worker.databases.database": "Database",
     ".worker.sandbox.taken_code": "plain_result",
     ".scores.score": "Score score",
     ".serialization.picture": "Picture",

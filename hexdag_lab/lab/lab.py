@@ -423,7 +423,7 @@ class Lab:
             check_same_kind(state, kind, flag="dry_run=True", new_run=new_run)
         check_other_followers(connection, id_, is_dry_run=dry_run is not None)
         given = start.get("inputs")
-        inputs = None if given is None else live_inputs.LiveInputs(given, connection.shipping.keep)
+        inputs = None if given is None else live_inputs.LiveInputs(given, connection.shipping.keep_input)
         with live_goal.planning_after_cell(connection, id_, start.get("goal")):
             if exists:
                 self.attach(id_)
@@ -585,7 +585,8 @@ class Lab:
         return []
 
     def _kept(self, inputs: Mapping[str, Any]) -> FrozenDict[ValueRef]:
-        return FrozenDict({composed(name): self._connection.shipping.keep(value) for name, value in inputs.items()})
+        keep = self._connection.shipping.keep_input
+        return FrozenDict({composed(name): keep(value) for name, value in inputs.items()})
 
     def _start(
         self,

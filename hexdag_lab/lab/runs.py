@@ -231,7 +231,7 @@ def change_of_inputs(connection: Connection, state: RunState, inputs: Mapping[st
             raise SchemaError(f"run {state.run} has no input {name!r}; {_how_to_give(state, name)}")
     new_inputs: dict[str, ValueRef] = {}
     for name in sorted(values, key=lambda name: "." in name):  # "drop.sales" wins over "sales"
-        new_inputs |= dict.fromkeys(keys_by_name[name], connection.shipping.keep(values[name]))
+        new_inputs |= dict.fromkeys(keys_by_name[name], connection.shipping.keep_input(values[name]))
     return replace(Changeset.on(state.dag), inputs=differing(state.inputs, {**state.inputs, **new_inputs}))
 
 

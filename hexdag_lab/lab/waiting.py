@@ -22,9 +22,10 @@ from hexdag_lab.core.machine.execution.concurrency import MAIN, at_work, lane_of
 from hexdag_lab.core.machine.execution.holds import HeldNodes
 from hexdag_lab.core.machine.execution.readiness import current_wave
 from hexdag_lab.core.machine.explain.needed import describe_wait, needed_for, rejected_by
+from hexdag_lab.core.machine.explain.why import why
 from hexdag_lab.core.machine.model_calls.cost_guard import open_holds, why_held
 from hexdag_lab.core.machine.proposals import apply_proposal
-from hexdag_lab.core.machine.questions.questions import may_answer, unanswered
+from hexdag_lab.core.machine.questions.questions import awaited_servers, may_answer, unanswered
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.core.runs.question import Question
@@ -116,6 +117,8 @@ class _MissingVotes:
     def describe(self) -> list[str]:
         state = self._feed.state
         texts = [describe_wait(state, proposal) for proposal in self._proposals(state)]
+        if not self._only:
+            texts += [f"{name} {why(state, name)}" for name in awaited_servers(state).values()]
         return [text for text in texts if text][:MAX_PROPOSALS_NAMED]
 
     def mention_rejections(self) -> None:

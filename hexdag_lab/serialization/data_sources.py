@@ -14,6 +14,10 @@ class DataSource(ABC):
         return ()
 
     @abstractmethod
+    def identity(self) -> str:
+        """Is equal for the same source, whatever data that has now."""
+
+    @abstractmethod
     def describe(self, room: int) -> str:
         """Describe the data for a model, in at most `room` characters. This runs in the task's sandbox."""
 

@@ -77,6 +77,7 @@ from .showing import SMALL_PREVIEW, Showing
 from .source import SourceText
 from .steps.dry_guards import guarding
 from .steps.scope import AttemptSteps, InputIds, StepScope, WouldListen, current_scope
+from .surroundings.process import known_logins
 from .unnamed_code import offer_helpers
 
 
@@ -190,6 +191,7 @@ class _Attempt:
         """Call the node, and report that it has succeeded, was skipped or is suspended. Errors are raised."""
         task, send = self._task, self._send
         try:
+            self._check_logins()
             success = self._load_and_call(code)
         except (Skip, WouldListen) as skip:  # `WouldListen`: it would wait for a message where none can come
             send(ms.Skipped(time.time(), task.node, task.fence, self._stopwatch.seconds(), str(skip)))
@@ -198,6 +200,17 @@ class _Attempt:
             self._report_suspension(suspension)
             return NOTHING
         return self._report_success(success)
+
+    def _check_logins(self) -> None:
+        """Suspend the attempt if an input is a database's server, and no process of its run has the connection."""
+        addresses = (address for given in self._task.inputs if given.kept for address in given.kept.servers)
+        address = next((address for address in addresses if address not in known_logins), None)
+        if address is None:
+            return
+        if self._services.gets_logins:
+            raise AttemptSuspended("", lacks_login=address)
+        problem = f"it cannot connect to {address}: no password goes into a sandbox, or to a cluster of your own"
+        raise NoRetry(SchemaError(f"{problem}; read the rows first and give that table, or use the default pool"))
 
     def _load_and_call(self, code: bytes) -> _Success:
         """Load the node's code and inputs, call the node, and start the preview of its result.
@@ -297,6 +310,7 @@ class _Attempt:
         report = ms.Suspended(
             time.time(), task.node, task.fence, seconds, suspension.proposal, self._safe_points.saved,
             asks=suspension.asks, lacks_money=suspension.lacks_money, step=suspension.step, gave_up=suspension.gave_up,
+            lacks_login=suspension.lacks_login,
         )  # fmt: skip
         self._send(report)
 

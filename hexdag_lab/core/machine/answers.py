@@ -16,7 +16,7 @@ from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.tasks import ESCAPED_INPUTS, TITLE, is_task
 from hexdag_lab.core.dag.wiring import MANY
 from hexdag_lab.core.runs.computation import TRY_SECONDS, AnswerAbove, Computation, SentBack, rows_digest
-from hexdag_lab.core.runs.inputs import names_no_input, shared_inputs, taken_by_parameter
+from hexdag_lab.core.runs.inputs import names_no_input, servers_of, shared_inputs, taken_by_parameter
 from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.core.runs.sandbox import Sandbox
 
@@ -234,6 +234,7 @@ def computation_of(state: RunState, name: str) -> Computation | None:
         asked_at=asked_at(state, name),
         tries_copy=is_untried_copy(state, name) and fitting_answer(state, name) is not None,
         given=opened_inputs(state, name),
+        has_server=bool(servers_of(state.dag, name, state.inputs)),
     )
 
 

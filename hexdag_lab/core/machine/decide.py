@@ -496,6 +496,7 @@ _HANDLERS: Mapping[type, Handler] = {
     ms.AllowSpending: _allow_spending,
     ms.ExpectSpending: _expect_spending,
     ms.PoolChanged: attempts.pool_changed,
+    ms.LoginGiven: attempts.login_given,
     ms.WorkerSeen: attempts.worker_seen,
     ms.Started: attempts.started,
     ms.Succeeded: _succeeded,

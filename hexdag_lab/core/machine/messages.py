@@ -636,6 +636,13 @@ class PoolChanged(_Sent):
 
 
 @record
+class LoginGiven(_Sent):
+    """The run's workers can now connect to a database's server."""
+
+    address: str
+
+
+@record
 class _OfAttempt(_Sent):
     """A report on one attempt of a node, which its fence identifies."""
 
@@ -732,6 +739,7 @@ class Suspended(_OfAttempt):
 
     `saved`: the state that the node gets back when it is called again.
     `lacks_money`: why a call of a model was refused, if that is what it waits for.
+    `lacks_login`: the address of a database's server, if it waits for a connection to that.
     `step`: its question as a step.  `gave_up`: why it has stopped to wait in place."""
 
     seconds: float
@@ -741,6 +749,7 @@ class Suspended(_OfAttempt):
     lacks_money: str = ""
     step: StepIntent | None = None
     gave_up: str = ""
+    lacks_login: str = ""
 
 
 Closing = Literal["", "stop", "new_key", "new_agent", "shrink"]
@@ -964,7 +973,7 @@ Message = (
     | StopNode | AllowSpending | ExpectSpending | SetModels | ReserveCall | CallsReported | AskRoom | ChargeStudy
     | ResultKept | PreviewMade | LookedUp | LeaseTaken | LeaseBusy | LeaseLost
     | VoterAbsent | AnswererAbsent | HooksReturned | ChargeExperimenter | Reviewed | Called | Slept | Tick | Dispatch
-    | RecordGoalCheck | SetOptions | AskAgain
+    | LoginGiven | RecordGoalCheck | SetOptions | AskAgain
     | AgentQueued | SetToolPolicy | SetQueueTerms | AddCases | RetryCases | CancelCases | Poll | ArchiveCases
 )  # fmt: skip
 

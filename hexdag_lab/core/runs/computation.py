@@ -65,6 +65,7 @@ class Computation(NamedTuple):
     asked_at: float = 0.0  #: when the task began, in unix seconds; a replay gets the same
     tries_copy: bool = False  #: `answer` is from another notebook, and the agent is asked only if its code fails
     given: tuple[str, ...] = ()  #: the inputs whose paths and databases the code may open
+    has_server: bool = False  #: one of its inputs is a database on a server, whose changes nobody sees
 
 
 class AnswerAbove(NamedTuple):

@@ -135,6 +135,8 @@ def submit(question: Draft, graph: LiveGraph, run: AnsweringRun) -> None:
     inputs = {}
     for key, value in question.values.items():
         inputs[key] = value if isinstance(value, ValueRef) else kept_value(shipping, state, spec.name, value)
+    if any(value.servers for value in inputs.values()):  # a new kernel has the same input, and a node may wait for it
+        run._connection.surroundings.update(state.run)
     copy = copied_answer(run._connection, NewQuestion(spec, inputs, state, graph.notebook))
     asked = AskedQuestion(spec, question.names, inputs, run, state.version, copy)
     pass_down(state, graph.questions, asked)

@@ -9,7 +9,7 @@ from typing import Any
 
 from hexdag_lab.core.base.canon import digest
 from hexdag_lab.core.base.encoding import composed
-from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.errors import Refused, SchemaError
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.code.identity.vendored import WalkWithoutVendored
 from hexdag_lab.core.dag.code.references import reachable
@@ -18,6 +18,7 @@ from hexdag_lab.core.runs.inputs import taken
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.pickling.settings.library_globals import is_vendored
 from hexdag_lab.serialization import values
+from hexdag_lab.worker.databases.database import with_databases
 
 LARGE = 2**20  #: bytes; a larger input is only compared after a cell that names it, so that syncs stay fast
 MOST_VALUES = 100_000  #: that are searched for such an input
@@ -35,7 +36,7 @@ class LiveInputs:
         self._given, self._keep = given, keep
         self.kept = FrozenDict({composed(name): keep(value) for name, value in given.items()})
         self.changed: set[str] = set()
-        self._seen = {composed(name): (value, value_digest(value)) for name, value in given.items()}
+        self._seen = {composed(name): (value, _input_digest(value)) for name, value in given.items()}
         self._running, self._words = set[str](), set[str]()  # of the running cell; of all cells since the last update
         self._offered: dict[str, tuple[str, int]] = {}  # each input's digest, and the run's version when it got that
         self._reverted: set[str] = set()
@@ -62,7 +63,7 @@ class LiveInputs:
             name = composed(given)
             old, before = self._seen.get(name, (None, b""))
             is_same = bool(before) and old is value and self.kept[name].size > LARGE and id(value) not in named
-            seen[name] = value, before if is_same else value_digest(value)
+            seen[name] = value, before if is_same else _input_digest(value, before)
             kept[name] = self.kept[name] if seen[name][1] == before else self._stored(name, value)
         self.changed |= {name for name in {*kept, *self.kept} if kept.get(name) != self.kept.get(name)}
         self.kept, self._seen, self._words = FrozenDict(kept), seen, set(self._running)
@@ -99,6 +100,14 @@ class LiveInputs:
             return self._keep(value)
         except SchemaError as error:
             raise SchemaError(f"the input {name} has changed: {error}") from error
+
+
+def _input_digest(value: Any, before: bytes = b"") -> bytes:
+    """A connection counts as its database. While it is closed or in a transaction, the run keeps what it has."""
+    try:
+        return value_digest(with_databases(value))
+    except Refused:
+        return before
 
 
 def value_digest(value: Any) -> bytes:

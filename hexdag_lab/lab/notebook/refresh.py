@@ -141,7 +141,8 @@ def refresh(
 
 def expired_results(state: RunState, names: Collection[str]) -> dict[str, int]:
     """Return the volatile answers among the nodes whose cells have just run, each with the fence of its result."""
-    records = {name: state.nodes[name] for name in names if name in state.dag and is_volatile(state.dag.nodes[name])}
+    volatile = (name for name in names if name in state.dag and is_volatile(state.dag, name, state.inputs))
+    records = {name: state.nodes[name] for name in volatile}
     return {name: rec.fence for name, rec in records.items() if rec.state is NodeState.SUCCEEDED and not rec.set_by}
 
 
@@ -229,8 +230,8 @@ def _restorable(
             return False
         if state.dry_run and state.steps.of_node(name).scopes and rec.fence != state.nodes.get(name, rec).fence:
             return False  # its conversations would stay those of the undone edit, and a replay is free
-        if is_volatile(entry.spec) and (name in due or rec.fence != state.nodes.get(name, NodeRecord()).fence):
-            return False  # the clock has moved on since
+        if is_volatile(dag, name, inputs) and (name in due or rec.fence != state.nodes.get(name, NodeRecord()).fence):
+            return False  # the clock or a server's data have moved on since
         has_effects = entry.spec.effects or name in state.steps.actors
         if (has_effects or rec.set_by or is_set_by_hand(state.nodes.get(name))) and _value(rec) != values.get(name):
             return False  # side effects and values set by hand stay until the user asks

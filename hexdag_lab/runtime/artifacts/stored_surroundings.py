@@ -25,7 +25,7 @@ from hexdag_lab.core.machine.state import RunState, Version
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.attempt_kind import AttemptKind
 from hexdag_lab.core.runs.pinned import FIRST, pin_name, secrets_of, version_key, with_secrets_of
-from hexdag_lab.core.runs.surroundings import RunNotice, Surroundings
+from hexdag_lab.core.runs.surroundings import RunNotice, Surroundings, with_all_fields
 from hexdag_lab.core.studies.terms import parent_of
 from hexdag_lab.pickling.stored_pickles import load_stored
 from hexdag_lab.ports import Pool, Store, Surrounding
@@ -65,11 +65,7 @@ async def holder_of(store: Store, run: str, hmac_key: HmacKey) -> tuple[Holder |
         holder = Holder(*load_stored(zlib.decompress(data)))  # only the lab's key can have written it
     except (ValueError, TypeError):
         return None, value.rev
-    if not hasattr(holder.surroundings, "assigned"):  # stored by release 0.7 or earlier
-        holder = holder._replace(
-            surroundings=replace(holder.surroundings, assigned=(), modules=None, defaults=frozenset())
-        )
-    return holder, value.rev
+    return holder._replace(surroundings=with_all_fields(holder.surroundings)), value.rev
 
 
 def pack_notices(process: str, notices: Iterable[RunNotice]) -> bytes:
@@ -213,6 +209,10 @@ class RunSurroundings:
         if is_gone(now):  # a service that was started in the renamed project knows better
             directory = working_directory() if os.access(".hexdag", os.F_OK) else ""
         return ProjectMoves(files, first, directory, now.environment)
+
+    def has_login(self, run: str, address: str) -> bool:
+        """Whether a run's workers now get the login of a database's server."""
+        return run in self._latest and address in self._latest[run].logins
 
     def directory(self, run: str) -> str:
         """Return the working directory of a run on this machine; empty if it has none."""

@@ -6,6 +6,7 @@ import json
 import os
 import pickle
 import signal
+import socket
 import sys
 import time
 from collections.abc import Callable, Mapping, Sequence
@@ -267,12 +268,14 @@ class ConfinedAttempt:
     def _server(self, preload: Sequence[str]) -> WarmServer:
         return warm_server(preload, self._environment, self._sandbox, self._home, self._allowed_in_home())
 
-    def run_child(self, code: bytes, wanted: Callable[[], bool]) -> Exchanged:
-        """Run the code in a child of the fork server. Tries three times, the last without preloaded modules."""
-        job = pickle.dumps(self._job(code), protocol=5)
+    def run_child(self, code: bytes, wanted: Callable[[], bool], query_door: socket.socket | None = None) -> Exchanged:
+        """Run the code in a child of the fork server. Tries three times, the last without preloaded modules.
+
+        `query_door` is that of a `QueryBroker`. An agent's code has no other broker."""
+        job = pickle.dumps(self._job(code, has_query_broker=query_door is not None), protocol=5)
         # A server may end just when it is asked, and a module that it imports may crash it.
         imports = (self._confined.preload, (*well_known(text_in(self._task.params)), *self._imports))
-        door = None if self._broker is None else self._broker.door
+        door = query_door if self._broker is None else self._broker.door
         for preload, more in (imports, imports, ((), ())):
             server = self._server(preload)
             show = LiveOutput(self._task, _ignore if self._confined.is_silent else self._send).write
@@ -294,7 +297,7 @@ class ConfinedAttempt:
 
     # -- to the child
 
-    def _job(self, code: bytes) -> Job:
+    def _job(self, code: bytes, *, has_query_broker: bool) -> Job:
         task, confined, around = self._task, self._confined, self._surroundings
         inputs = tuple(self._input(wanted) for wanted in task.inputs if wanted.param is not None)
         modules = self._inline(confined.modules, "the project's modules")
@@ -317,6 +320,7 @@ class ConfinedAttempt:
             threads=self._world.threads.share() if self._world.threads else ALL,
             shared=tuple(self._shared),
             has_broker=self._broker is not None,
+            has_query_broker=has_query_broker,
             stand_ins=self._stand_ins(),
             assigned=assignments,
         )

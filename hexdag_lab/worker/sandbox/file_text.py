@@ -21,6 +21,8 @@ from hexdag_lab.core.base.encoding import lenient_text
 from hexdag_lab.core.base.secrets import HIDDEN, masked_text
 from hexdag_lab.core.base.wording import and_more, counted, natural, shortened, size
 from hexdag_lab.serialization.data_values import secret_place
+from hexdag_lab.worker.databases.database import describe_database_file
+from hexdag_lab.worker.files.databases import SUFFIXES
 from hexdag_lab.worker.files.given import TABLE_SUFFIXES
 
 MAX_DOCUMENT = 4000  #: characters of a text that is given whole
@@ -166,7 +168,14 @@ def _reader_of(name: str) -> Callable[[ListedFile, int], Preview | None]:
         return _workbook_preview
     if name.lower().endswith((".parquet", ".pq")):
         return _parquet_preview
+    if name.lower().endswith(SUFFIXES):
+        return _database_preview
     return _text_preview
+
+
+def _database_preview(file: ListedFile, room: int) -> Preview | None:
+    text = describe_database_file(file.path, room - len(file.name) - len("'': "))
+    return _text_preview(file, room) if text is None else Preview(f"{file.name!r}: {text}", text)
 
 
 def _text_preview(file: ListedFile, room: int) -> Preview | None:

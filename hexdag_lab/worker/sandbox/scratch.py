@@ -10,9 +10,10 @@ from __future__ import annotations
 
 import re
 import threading
+import time
 from base64 import b64decode
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from contextlib import AbstractContextManager, nullcontext
+from contextlib import AbstractContextManager, closing, nullcontext
 from dataclasses import replace
 from functools import cache
 from hashlib import sha256
@@ -38,6 +39,7 @@ from hexdag_lab.serialization.original import original
 from hexdag_lab.serialization.picture import Picture
 from hexdag_lab.support.stopped import Stopped
 from hexdag_lab.worker.cell.recording import OutputItem
+from hexdag_lab.worker.databases.database import servers_among
 from hexdag_lab.worker.files.stamps import working_directory
 from hexdag_lab.worker.process.shared_loop import off_the_loop
 from hexdag_lab.worker.services import WorkerServices
@@ -50,6 +52,7 @@ from .exchange import Exchanged
 from .file_text import ListedFile
 from .given_files import GivenFiles, check_sources
 from .outage import is_disk_full
+from .query_broker import QueryBroker
 from .reply import ChildReply, failure_without_reply, reply_of
 from .scratch_child import CODE_ERROR, call_function, describe_sources, run_cell
 from .scratch_inputs import ScratchInput, prepare_input
@@ -104,6 +107,7 @@ class Scratch:
         self._task, self._computation = task, task.computation
         self._services, self._values = services, values
         self.sources = sources
+        self._servers = servers_among(source for group in sources.values() for source in group)
         self._inputs: dict[str, ScratchInput] = {}  # prepared at their first use, since tries that replay need none
         self._lock = threading.Lock()
         if task.each is not None:  # its agent was added again with `python=True`, after the map had been accepted
@@ -161,13 +165,25 @@ class Scratch:
                 inputs |= {name: ScratchInput(original(value).kept()) for name, value in own_inputs.items()}
                 given = self.given_files()
                 attempt = self._attempt_for(function, params, inputs, given)
-                got = attempt.run_child(_packed(function), self._is_wanted)
+                got, outage = self._run_child(attempt, function)
             except (HexdagError, OSError) as error:
                 raise self._fault(str(error)) from error
             if got.withdrawn:
                 raise Stopped
+            if outage:
+                raise SandboxFault(f"{outage}; once the server works, run {self._task.node} again")
             outcome = self._outcome_of(got, attempt, is_call=function is call_function)
-            return outcome._replace(files=given.add_to(outcome.files))
+            files = given.add_to(outcome.files)
+            if files is not None and self._servers and function is call_function:
+                files = replace(files, ran_at=time.time())
+            return outcome._replace(files=files)
+
+    def _run_child(self, attempt: ConfinedAttempt, function: Callable[..., Any]) -> tuple[Exchanged, str]:
+        """Return what the child has sent, and why a database's server has failed it, if one has."""
+        if not self._servers:
+            return attempt.run_child(_packed(function), self._is_wanted), ""
+        with closing(QueryBroker(self._servers, self._computation.seconds)) as broker:
+            return attempt.run_child(_packed(function), self._is_wanted, broker.door), broker.outage
 
     def _slot(self) -> AbstractContextManager[None]:
         seat = self._services.seat

@@ -203,6 +203,11 @@ class StandInFolder:
                 yield entry.path[len(self.root) :]
 
 
+def is_closed_with_log(path: str) -> bool:
+    """Whether an SQLite file is in WAL mode, and no connection has it open."""
+    return not os.path.exists(os.path.realpath(path) + "-wal") and _uses_log(path)
+
+
 def _uses_log(path: str) -> bool:
     """See https://sqlite.org/fileformat.html#file_format_version_numbers"""
     with open(path, "rb") as file:

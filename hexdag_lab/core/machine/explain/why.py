@@ -27,6 +27,7 @@ from hexdag_lab.core.machine.state import AgentHold, RunState
 from hexdag_lab.core.machine.steps import announced as announced_steps
 from hexdag_lab.core.machine.steps.record import StepEntry
 from hexdag_lab.core.proposals.proposal import MEANING
+from hexdag_lab.core.runs.inputs import LOGIN
 from hexdag_lab.core.runs.region import LABEL, regions_of
 from hexdag_lab.core.runs.run import SETTLED, NodeRecord, NodeState, RunStatus
 from hexdag_lab.core.runs.steps import StepPlace
@@ -231,6 +232,8 @@ def _held_up(state: RunState, node: str, rec: NodeRecord) -> str | None:
 
 def _undecided(state: RunState, id_: str) -> str:
     """Says that a node waits for the question or proposal `id_`, and who has to decide it."""
+    if id_.startswith(LOGIN):
+        return f"waits for {id_}; run the question's cell again, or call hx.Database(engine) in its program"
     if id_ in state.questions:
         ask = state.questions[id_].ask
         return f"waits for {f'{_names(ask.to)} to answer' if ask.to else 'an answer'}: {ask.text[:LONGEST_TEXT]}"
