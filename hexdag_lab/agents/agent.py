@@ -199,7 +199,8 @@ class Agent:
 
     def _repr_mimebundle_(self, **_: Any) -> dict[str, str]:
         """One line, since `lab.add_agent(agent)` often ends a cell."""
-        return {"text/plain": f"{type(self).__name__}({self.id!r}, role={str(self.role)!r}, trust={self.trust})"}
+        role = "" if self.role is Role.ORCHESTRATOR else f", role={str(self.role)!r}"  # the default says little
+        return {"text/plain": f"{type(self).__name__}({self.id!r}{role}, trust={self.trust})"}
 
     def check_graph(self, dag: Dag) -> None:
         """Raise `SchemaError` if the agent cannot take part in a run of this graph.

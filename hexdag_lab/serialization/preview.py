@@ -12,6 +12,7 @@ import time
 from base64 import b64decode, b64encode
 from collections.abc import Callable, Mapping
 from dataclasses import fields, is_dataclass
+from importlib import import_module
 from itertools import islice
 from math import isfinite
 from numbers import Integral, Number
@@ -172,6 +173,8 @@ def _maker_of(value: Any) -> Callable[[Any], Preview] | None:
     bases = [(str(base.__module__).partition(".")[0], base.__name__) for base in kind.__mro__]
     if (table := next((TABLES[base] for base in bases if base in TABLES), None)) is not None:
         return lambda v: Preview("table", *table(v))
+    if ("pandas", "ExtensionArray") in bases:  # as `unique()` returns for texts
+        return lambda array: _made(import_module("pandas").Series(array, name="value"))
     if ("PIL", "Image") in bases:
         return lambda v: _image(png_of_image(v), f"a picture, {kind.__name__}")
     for method, maker in (

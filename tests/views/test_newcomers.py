@@ -155,7 +155,7 @@ def test_the_header_names_a_node_that_has_lost_its_worker(lab):
 @pytest.mark.slow
 def test_an_agent_is_one_line_in_a_cell_and_has_its_goal_on_its_page(lab, model):
     agent = lab.add_agent(hx.LLMAgent("critic", model="gpt-4o", url=model.url, goal="Keep it sound."))
-    assert DisplayFormatter().format(agent)[0]["text/plain"] == "LLMAgent('critic', role='orchestrator', trust=0.5)"
+    assert DisplayFormatter().format(agent)[0]["text/plain"] == "LLMAgent('critic', trust=0.5)"
     table = tables.agents(lab.start(hx.Dag.of(check)).state, {})
     row = dict(zip(table["heads"], table["rows"][0], strict=True))
     assert (row["goal"], row["role"]["text"]) == ("Keep it sound.", "votes")

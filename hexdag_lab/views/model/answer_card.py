@@ -48,7 +48,7 @@ def answer_facts(state: RunState, proposal: Proposal, viewer: str) -> AnswerFact
         "read_it": read_it if shown.is_hidden else "",
         "why_asked": _why_asked(state, proposal, viewer),
         "may_ask_again": bool(failed_reviewers(state, proposal)) and refusal_to_steer(state, viewer) is None,
-        "notes": [] if proposal.terminal else progress_notes(state, proposal),
+        "notes": [] if proposal.terminal else progress_notes(state, proposal, viewer),
         "caveat": OUTVOTED if _may_be_outvoted(state, proposal, viewer) else "",
         "outcome": _outcome(state, proposal),
     }
@@ -90,7 +90,10 @@ def _why_asked(state: RunState, proposal: Proposal, viewer: str) -> str:
     if not (why := why_owner_decides(state, proposal, viewer)):
         return ""
     decider = "You decide" if viewer == state.owner else f"{clean(state.owner, MAX_NAMES)} decides"
-    return f"{decider}, because {why}."
+    text = f"{decider}, because {why}."
+    if proposal.asked_again and (agents := failed_reviewers(state, proposal)):
+        text += f" {_names(agents)} failed again, on try {proposal.asked_again + 1}."
+    return text
 
 
 def _may_be_outvoted(state: RunState, proposal: Proposal, viewer: str) -> bool:

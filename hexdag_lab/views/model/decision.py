@@ -11,6 +11,7 @@ from dataclasses import replace
 from fractions import Fraction
 from typing import Any
 
+from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.wording import listed
 from hexdag_lab.core.dag.cells import CELLS
 from hexdag_lab.core.dag.shown_tasks import shown_params
@@ -27,6 +28,7 @@ from hexdag_lab.core.machine.explain.title import change_in_words, title_of
 from hexdag_lab.core.machine.explain.vote_words import in_weights
 from hexdag_lab.core.machine.model_calls.expected import calls_text, expected_calls, money_left
 from hexdag_lab.core.machine.proposals.electorate import may_vote
+from hexdag_lab.core.machine.proposals.lineage import is_revisable, task_of
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.studies.opening import taken_over, terms_of
 from hexdag_lab.core.machine.studies.requests import cannot_read
@@ -43,6 +45,7 @@ from .letters import letter_of
 from .review_data import CardData, FactData, LostWork, ParameterRow, ParameterTable, StepRemarkData
 
 MAX_REMARK_LENGTH = 2000  #: characters; the card's full text has the rest
+MAX_GOAL = 1000  #: characters
 MOST_ROWS = 50  #: nodes in the table of parameters
 MAX_DECIDED_CALLS = 5  #: approved calls of tools among the decided cards, and as many rejected and other ones
 LONGEST_VALUE = 400  #: characters of a parameter in it
@@ -128,6 +131,10 @@ def decision(
         "is_of_queue": state.queue is not None and proposal.call is None,
         "test": outline.test,
     }
+    if proposal.call is None and task_of(state, proposal) is not None:
+        data["goal"] = wording.clean(masked_words(state.discussion.goal), MAX_GOAL)
+    if _gets_no_turn(state, proposal):
+        data["no_revision"] = f"{data['by']} has no reply function, so the lab will not ask it for a revision."
     if outline.answer is not None:  # nothing is lost or run again, and the proposal's effect would say so
         data["answer"] = answer_facts(state, proposal, viewer)
         data["action"] = wording.clean(shown["effect"], 300)
@@ -143,6 +150,12 @@ def decision(
 def calls_decision(state: RunState, proposals: Sequence[Proposal], now: float, viewer: str) -> dict[str, Any]:
     """One card for the waiting calls of a tool: that of the oldest, with a row for each."""
     return decision(state, proposals[0], now, viewer) | {"calls": tool_calls.calls_data(state, proposals, viewer)}
+
+
+def _gets_no_turn(state: RunState, proposal: Proposal) -> bool:
+    """Whether an agent has proposed a change that it cannot be asked to revise."""
+    seat = state.seats.get(proposal.by)
+    return seat is not None and not seat.human and seat.replies is None and is_revisable(proposal)
 
 
 def _relations(state: RunState, proposal: Proposal) -> list[str]:

@@ -59,6 +59,7 @@ HIDDEN = "Not shown, because of preview=False."
 NO_PREVIEW = "Nothing of this result is shown."
 NO_RESULT = "An input has changed since, so its code runs only after a yes."
 AFTER_FAILED_VOTE = "Mend that agent, and then send a note such as “Answer again” to get its review."
+HAS_ACTED = "has acted earlier"  #: the mark of a node that did not run this time
 UNSEEN = "nobody has reviewed this result"
 
 _STATES: dict[NodeState, FindingPhase] = {
@@ -106,9 +107,19 @@ def finding_line(view: RunView, node: str) -> FindingLine:
         line["mark"] = _mark(state, node, answer)
         if not line["mark"] and output_of_node(state, node, run_view.reader_of(view)).warnings:
             line["mark"] = WARNS
+    elif line["state"] == "skipped" and _has_acted(state, node):
+        line["mark"] = HAS_ACTED
+        line["text"] = f"{line['text'].rstrip('.')}. What it did earlier was not undone."
     elif not is_hidden(state, node) and before_note(view, node) is not None:
         line["mark"] = HAS_EARLIER_ANSWER
     return line
+
+
+def _has_acted(state: RunState, node: str) -> bool:
+    if node in state.steps.actors:
+        return True
+    records = (version.nodes[node] for version in state.versions[:-1] if node in version.nodes)
+    return state.dag.nodes[node].effects and any(record.state is NodeState.SUCCEEDED for record in records)
 
 
 def finding_of(view: RunView, node: str) -> NodeFinding:
@@ -163,6 +174,9 @@ def _present_finding(view: RunView, node: str) -> NodeFinding:
             finding["revision"] = _revision(view, approved)
         finding["proposal"] = approved.id
         finding["version"] = next(version.number for version in state.versions if version.proposal == approved.id)
+        if not (finding["cost"] or rec.set_by or (answer is not None and answer.stale)):
+            # The approval begins a pass that calls no model, so the calls are in the version before.
+            finding["cost"] = _cost(state.versions[finding["version"] - 2].nodes[node])
     if answer is not None and answer.stale:
         finding["stale_words"] = _stale_words(view, finding, answer.stale, approved)
     finding["byline"] = _byline(view, finding, answer.stale if answer else "")
@@ -244,7 +258,7 @@ def _bare_finding(view: RunView, spec: NodeSpec, line: FindingLine) -> NodeFindi
         "revision": None,
         "tries": tries,
         "steps": steps,
-        "cost": spell_cost(rec.calls.cost, is_estimate=bool(rec.calls.estimated)) if rec.calls.cost else "",
+        "cost": _cost(rec),
         "version": 0,
         "proposal": "",
         "began": rec.began if rec.is_under_way else None,
@@ -255,6 +269,10 @@ def _bare_finding(view: RunView, spec: NodeSpec, line: FindingLine) -> NodeFindi
         "takes_notes": is_open and bool(spec.agent) and why_no_note(spec.name, rec, spec.agent) is None,
         "is_hidden": False,
     }
+
+
+def _cost(rec: NodeRecord) -> str:
+    return spell_cost(rec.calls.cost, is_estimate=bool(rec.calls.estimated)) if rec.calls.cost else ""
 
 
 def _notes(state: RunState, node: str, version: int) -> list[FindingNote]:

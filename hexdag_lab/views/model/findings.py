@@ -18,7 +18,7 @@ from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.core.votes.ballot import BY_EDIT, Ballot, Choice
 
 from .findings_data import PersonDecision as PersonDecision
-from .tool_calls import shown_to
+from .tool_calls import item_name, item_noun, shown_to
 from .wording import clean
 
 MAX_FINAL = 6  #: last nodes; more of them are a sweep, and no answer
@@ -160,6 +160,8 @@ def _votes_on(state: RunState, proposal: Proposal, viewer: str | None) -> Iterat
     elif proposal.is_answer:
         subject = f"the answer to {node_title(dag, proposal.answered_node)}"
     is_private = is_hidden(dag, node or "")  # a reason may quote arguments, or a result
+    if proposal.call is not None and proposal.call.item is not None and not (is_private or proposal.call.is_private):
+        subject += f", {item_noun(state, proposal.call.node)} {masked_words(item_name(proposal.call.item))}"
     for ballot in shown_to(state, proposal, viewer or "").seen_by(viewer or "", state.policy_for(proposal)):
         if ballot.voter in people and ballot.present and ballot.choice in _VERBS:
             yield {

@@ -26,7 +26,7 @@ class PersonDecision(TypedDict):
     verb: str
     is_no: bool  # also for a request for changes, an edit and a corrected call
     tool: str  # empty unless the vote was on a call
-    subject: str  # the proposal's title; for a call, that of its node
+    subject: str  # the proposal's title; for a call, that of its node, with its item
     reason: str
 
 

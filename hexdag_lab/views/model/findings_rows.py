@@ -84,7 +84,7 @@ def group_row(view: RunView, rows: TaskRows, nodes: Sequence[str], quoted: Mappi
     unfinished = [name for name in nodes if state.nodes[name].state is not NodeState.SUCCEEDED]
     row = FindingsRow(title=rows.titles[nodes[0]], agent=state.dag.nodes[nodes[0]].agent or "", state="done", text="")
     if quoted:
-        row["found"] = [(rows.endings[name], shortened(line["text"], MAX_FOUND)) for name, line in quoted.items()]
+        row["found"] = [(rows.endings[name], _found(line)) for name, line in quoted.items()]
     if stale := len(outdated(state).keys() & nodes):
         row["mark"] = f"{stale:,} stale"
     if not unfinished:
@@ -101,6 +101,13 @@ def group_row(view: RunView, rows: TaskRows, nodes: Sequence[str], quoted: Mappi
     row["text"] = "Each waits for a decision" if held == len(nodes) else " · ".join(pieces)
     row["state"] = lead["state"]
     return row
+
+
+def _found(row: FindingsRow) -> str:
+    """Return how a result begins, without a heading that only repeats its task's title."""
+    heading, _, rest = row["text"].partition(": ")
+    is_title = set(heading.casefold().split()) <= set(row["title"].casefold().split())
+    return shortened(rest if rest and is_title else row["text"], MAX_FOUND)
 
 
 def _urgency(state: RunState, name: str) -> int:

@@ -11,6 +11,8 @@ from hexdag_lab.core.base.field_types import full_repr
 from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.speedups import last_answer_to_all
 from hexdag_lab.core.base.wording import natural
+from hexdag_lab.core.dag.code.secrets import masked
+from hexdag_lab.core.dag.code.source.pieces import default_values
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import NodeSpec, part_of
 from hexdag_lab.core.dag.shown_tasks import shown_params
@@ -70,13 +72,33 @@ def node_panel(view: RunView, name: str, found: NodeMetrics, lines: Sequence[Lin
         "map": None if spec.each is None or is_stage(state, name) else _map(spec.each, rec.items),
         "notes": _notes(state, name), "note_risks": risks_of_note(state, name) if state.queue is None else [],
         "removable_notes": [] if state.finished else [str(place) for place in range(len(rec.notes.given))],
-        "takes_notes": state.queue is None and not state.finished and why_no_note(name, rec, spec.agent) is None,
+        "takes_notes": _takes_notes(state, name),
+        "follows_cell": state.queue is None and any(version.from_cells for version in state.versions),
     }  # fmt: skip
+
+
+def _takes_notes(state: RunState, name: str) -> bool:
+    rec = state.nodes[name]
+    agent = state.dag.nodes[name].agent
+    if state.queue is not None or state.finished or why_no_note(name, rec, agent) is not None:
+        return False
+    is_failed_function = agent is None and rec.state is NodeState.FAILED
+    return not is_failed_function or bool(rec.notes.own.reached)
+
+
+def own_values(state: RunState, name: str) -> dict[str, Any]:
+    """Return a node's parameters as screens show them, with the defaults of those that nothing else fills."""
+    entry = state.dag.entries[name]
+    spec = entry.spec
+    filled = {*(wire.param for wire in entry.wires), *spec.inputs, *spec.params, *state.inputs}
+    defaults = default_values(spec) if spec.agent is None else {}
+    values = {key: masked(key, value) for key, value in defaults.items() if key not in filled}
+    return {**shown_params(spec), **values}
 
 
 def _params(view: RunView, spec: NodeSpec) -> dict[str, str]:
     """A node's values. The run's inputs are no boxes of the graph, so a task's are listed here."""
-    values = {key: full_repr(value) for key, value in shown_params(spec).items()}
+    values = {key: full_repr(value) for key, value in own_values(view.state, spec.name).items()}
     for param in spec.further_inputs:
         if (ref := view.state.inputs.get(spec.inputs[param])) is not None:
             values[param] = f"the run's input, {ref.size:,} bytes"

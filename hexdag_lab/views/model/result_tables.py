@@ -7,6 +7,7 @@ import re
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from datetime import datetime
+from importlib import import_module
 from itertools import chain, islice, repeat, takewhile
 from typing import Any, NamedTuple
 
@@ -44,6 +45,8 @@ def grid_of(value: Any) -> Grid | None:
     library, kind = _library(value), type(value).__name__
     if library == "pandas" and hasattr(value, "to_frame"):
         return _of_pandas(value.to_frame(index=False) if "Index" in kind else value.to_frame(value.name or "value"))
+    if library == "pandas" and isinstance(value, import_module("pandas").api.extensions.ExtensionArray):
+        return grid_of(import_module("pandas").Series(value))
     if library == "pandas" and kind == "DataFrame":
         return _of_pandas(value)
     if library == "polars" and kind in ("DataFrame", "Series"):

@@ -356,6 +356,7 @@ class TriedData(TypedDict):
 
     actions: list[ChangedActions]
     items: list[ChangedItems]
+    values: NotRequired[list[tuple[str, str, str]]]  # a node, its result in the run, and its result in the trial
 
 
 class OfferData(TypedDict):
@@ -471,6 +472,8 @@ class CardData(Card):
     tried: bool
     editable: bool
     is_of_queue: NotRequired[bool]
+    goal: NotRequired[str]  # of its run, if it is a plan or a repair
+    no_revision: NotRequired[str]  # why a request for changes would not reach its proposer
     test: NotRequired[CaseReport | None]
     offers: NotRequired[list[OfferData]]
     trial: NotRequired[TriedData | None]

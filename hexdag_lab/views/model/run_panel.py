@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from itertools import chain, islice
 from typing import Any
 
@@ -330,6 +330,11 @@ def log(lines: Iterable[Line], search: str, longest: int = 400) -> list[list[Any
         if wanted in line.node.lower() or wanted in line.text.lower()
     ]
     return found[-MOST_LINES:]
+
+
+def label_metrics(state: RunState, found: NodeMetrics, nodes: Container[str]) -> dict[str, str]:
+    """Return the name of the metric in the label of each of some nodes."""
+    return {name: ranking.metric for name, ranking in rankings(state.dag, found).items() if name in nodes}
 
 
 def labels(state: RunState, found: NodeMetrics) -> Mapping[str, str]:

@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import Any
 
 from hexdag_lab.core.base.safe_text import visible
-from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.base.wording import counted, first_few
 from hexdag_lab.core.dag.tasks import task_of
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.explain.cancelling import cancel_warning
@@ -17,10 +17,10 @@ from hexdag_lab.core.machine.explain.needed import needed_for
 from hexdag_lab.core.machine.proposals.call_ballots import why_not_editable, why_not_for_all
 from hexdag_lab.core.machine.proposals.electorate import may_vote
 from hexdag_lab.core.machine.proposals.tool_voters import is_left_to_agents, visible_to
-from hexdag_lab.core.machine.proposals.tool_votes import approvers
+from hexdag_lab.core.machine.proposals.tool_votes import approvers, describe_objections
 from hexdag_lab.core.machine.queues.table import is_stage
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.machine.steps.noes import no_since_request
+from hexdag_lab.core.machine.steps.noes import no_since_request, rejected_forerunner
 from hexdag_lab.core.machine.steps.shown_data import notes_on_changes
 from hexdag_lab.core.proposals.corrections import editable_arguments
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
@@ -33,7 +33,7 @@ from hexdag_lab.core.proposals.tool_call import (
     ProposedCall,
     caller_in,
 )
-from hexdag_lab.core.votes.ballot import OBJECTIONS
+from hexdag_lab.core.votes.ballot import OBJECTIONS, Choice
 from hexdag_lab.core.votes.policies.people import OwnerDecides, deadline_of
 from hexdag_lab.core.votes.policies.presets import solo
 from hexdag_lab.runtime.publish.run_view import Read
@@ -50,6 +50,7 @@ DECIDED_PAGE = 20  #: calls
 MAX_CARD_TEXT = 300_000  #: characters of arguments on a card; a row is whole, or waits for its turn
 MAX_NAME = 60
 MAX_REASON = 500
+MAX_DIFFERENCES = 3  #: arguments that are quoted from a rejected call
 APPROVED_EARLY = "Approved. It runs if its node, which is starting again, makes the same call."
 UNREADABLE = "You may not read the arguments of this call, so you cannot approve it. Leave it to a person."
 
@@ -231,6 +232,8 @@ def call_row(state: RunState, proposal: Proposal, viewer: str, read: Read = read
         warnings.append(f"That correction, {values}, no longer holds")
     if earlier_no := call.earlier_no or no_since_request(state, proposal):
         warnings.append(f"{EARLIER_NO}: {clean(earlier_no, MAX_REASON)}")
+    elif similar_no := _similar_no(state, proposal, viewer):
+        warnings.append(similar_no)
     if call.later_note:
         warnings.append(f"{LATER_NOTE}: {clean(call.later_note, MAX_REASON)}")
     if call.earlier_run:
@@ -259,6 +262,18 @@ def call_row(state: RunState, proposal: Proposal, viewer: str, read: Read = read
         "tells_model": call.tells_model and not call.has_edited,
         "group": None if proposal.terminal else group_data(state, call, read),
     }
+
+
+def _similar_no(state: RunState, proposal: Proposal, viewer: str) -> str:
+    """Return "A similar call, with amount=99, was rejected before: dana said no"; empty if there is none."""
+    rejected = rejected_forerunner(state, proposal)
+    if rejected is None:
+        return ""
+    rejected = shown_to(state, rejected, viewer)
+    present_lines = argument_lines(call_of(proposal))
+    old_lines = [clean(line, MAX_NAME) for line in argument_lines(call_of(rejected)) if line not in present_lines]
+    difference = f", with {first_few(old_lines, MAX_DIFFERENCES)}," if old_lines else ""
+    return f"A similar call{difference} was rejected before: {clean(describe_objections(rejected), MAX_REASON)}"
 
 
 def _title_of(state: RunState, node: str) -> str:
@@ -319,7 +334,9 @@ def _outcome(proposal: Proposal) -> str:
         return clean(f"Approved by {', '.join(approvers(proposal))}{failure}", MAX_REASON)
     against = [ballot.voter for ballot in proposal.ballots if ballot.choice in OBJECTIONS]
     if proposal.state is ProposalState.REJECTED and against:
-        return clean(f"Rejected by {', '.join(against)}", MAX_REASON)
+        is_refused = any(ballot.choice is Choice.REJECT for ballot in proposal.ballots)
+        outcome = "Rejected" if is_refused else "Sent back"
+        return clean(f"{outcome} by {', '.join(against)}", MAX_REASON)
     return clean(f"Not run: {proposal.why or proposal.state.lower()}", MAX_REASON)
 
 

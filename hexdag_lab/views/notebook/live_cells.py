@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Iterator
+from concurrent.futures import Future
 from functools import partial
 
-from IPython.display import display
+from IPython.display import DisplayHandle, display
 
 from hexdag_lab.core.base.safe_text import safe
 from hexdag_lab.core.base.wording import spell_cost
@@ -15,6 +16,8 @@ from hexdag_lab.core.dag.code.source.text_nodes import own_params
 from hexdag_lab.core.dag.node import SOURCE, NodeSpec
 from hexdag_lab.core.machine.explain.dry_runs import USE_A_DRY_RUN
 from hexdag_lab.core.machine.model_calls.estimates import one_pass
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.lab.kernel import in_kernel, run_variable
 from hexdag_lab.lab.notebook.live_graph import LiveGraph, edit_status
 from hexdag_lab.lab.proposal import ProposalHandle
@@ -56,8 +59,11 @@ class LiveCells:
                 fresh[-1] += f", and {self._run}.follow(repeat={60 * (int(seconds) // 30 + 1)}) makes that automatic"
         if fresh and any(name in view.state.steps.actors for name in (*held, *view.outdated)):
             fresh.append(USE_A_DRY_RUN)
-        if new or fresh:
-            print(safe("\n".join([*new, *fresh])))
+        replaceable = [line for line in fresh if line in marks and in_kernel()]
+        for line in replaceable:
+            self._show_outdated(line, marks[line])
+        if printed := [line for line in (*new, *fresh) if line not in replaceable]:
+            print(safe("\n".join(printed)))
         if fresh and in_kernel():
             self._offer(view, view.outdated, self._graph.run_stale, "Run again")
         self._offer_reloads(view)
@@ -90,6 +96,21 @@ class LiveCells:
 
         display_until_decided(draw, [(feed, proposal)])
 
+    def _show_outdated(self, line: str, nodes: list[str]) -> None:
+        """Say that some nodes are outdated, until all of them have fresh results."""
+        output = DisplayHandle()
+        output.display({"text/plain": safe(line)}, raw=True)
+
+        def are_fresh(state: RunState) -> bool:
+            records = (state.nodes[name] for name in nodes if name in state.nodes)
+            return all(record.state is NodeState.SUCCEEDED and not record.why_stale for record in records)
+
+        def replace_line(future: Future[RunState]) -> None:
+            if not future.cancelled() and future.exception() is None:  # else the lab was closed first
+                output.update({"text/plain": safe(f"no longer outdated: {listed(nodes)}")}, raw=True)
+
+        self._graph.feed.until(are_fresh).add_done_callback(replace_line)
+
     def _remarks(self, view: RunView) -> Iterator[str]:
         """A sentence for each way in which the notebook's cells and the run's graph differ."""
         sync, defined = self._graph.sync, self._graph.defined
@@ -101,7 +122,9 @@ class LiveCells:
             if not self._is_template(name):
                 yield f"{name} waits: nothing fills its parameter {param!r}"
         for name in sync.undefined:
-            yield f"no cell defines {name}; it stays in the graph, and {self._run}.remove({name!r}) removes it"
+            # JupyterLab reports a cut cell as deleted, and says nothing when it is pasted.
+            removal = f"it stays in the graph, and {self._run}.remove({name!r}) removes it"
+            yield f"no cell defines {name}; {removal}. If you have only moved its cell, run that again"
         for name in sync.proposed:
             if name in view.dag and name not in self._displays.offers.nodes(view.state):
                 cell = _as_cell(view.dag.nodes[name])

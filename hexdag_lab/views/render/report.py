@@ -105,13 +105,17 @@ def report(
     state = with_marks(state, file_marks)
     history = json.dumps({"frames": frames, "cards": cards.all}, separators=(",", ":"))
     failed = sorted(name for name, rec in state.nodes.items() if rec.state is NodeState.FAILED)[:MOST_FAILURES]
-    labels = run_panel.labels(state, {} if view is None else view.in_state(state).metrics)
+    metrics = {} if view is None else view.in_state(state).metrics
+    labels = LabelsMessage(
+        t="labels", labels=dict(run_panel.labels(state, metrics)), stale=list(outdated(state)), calls=box_labels(state)
+    )
+    labels["metrics"] = run_panel.label_metrics(state, metrics, labels["labels"])
     reading = report_text(state, view and view.in_state(state).seen_by(viewer), all_decisions(state, events, viewer))
     data = {
         "run": state.run,
         "read_above": reading.nodes,
         "history": b64encode(gzip.compress(history.encode(), 6, mtime=0)).decode(),
-        "labels": LabelsMessage(t="labels", labels=dict(labels), stale=list(outdated(state)), calls=box_labels(state)),
+        "labels": labels,
         "svg": run_svg(state),
         "events": [
             [event.seq, wording.clean(text, 300), event.node]

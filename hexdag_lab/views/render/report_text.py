@@ -18,7 +18,7 @@ from hexdag_lab.core.machine.explain.dry_runs import status_text
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.runtime.publish.run_view import RunView
 from hexdag_lab.views.model import findings, run_panel
-from hexdag_lab.views.model.finding import finding_of
+from hexdag_lab.views.model.finding import HAS_ACTED, finding_of
 from hexdag_lab.views.model.finding_data import NodeFinding, ResultPart
 from hexdag_lab.views.model.findings import PersonDecision, TaskGroup
 
@@ -142,7 +142,9 @@ def _task(finding: NodeFinding, body: str, *, is_open: bool) -> str:
 
 
 def _mark(finding: NodeFinding) -> str:
-    return finding["mark"] if finding["state"] == "done" else finding["state"]
+    if finding["state"] == "done" or finding["mark"] == HAS_ACTED:
+        return finding["mark"]
+    return finding["state"]
 
 
 def _summary(title: str, agent: str, warning: str, text: str) -> str:
@@ -189,7 +191,7 @@ def _beginning(finding: NodeFinding, fraction: float) -> Iterator[ResultPart]:
 
 
 def _decisions(decisions: Sequence[PersonDecision]) -> str:
-    """List the objections first. Equal decisions, such as on the calls of a map, share a line."""
+    """List the objections first. Equal decisions, such as on the calls of a loop, share a line."""
     counts = Counter[str]()
     first: dict[str, PersonDecision] = {}
     for decision in sorted(decisions, key=lambda decision: not decision["is_no"]):

@@ -13,14 +13,19 @@ from hexdag_lab.core.machine.queues.case_offer import DEFAULT_CASES, CasesOffer,
 from hexdag_lab.core.machine.queues.table import queue_of
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.trials.trials import refusal_to_try
+from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.runtime.publish.run_view import RunView
 from hexdag_lab.runtime.publish.trial_actions import ended_trial, trial_action_changes, trial_change_lines
+from hexdag_lab.runtime.publish.trial_reader import TrialReader
 from hexdag_lab.views.model.changed_actions import changed_actions
 from hexdag_lab.views.model.changed_items import ChangedItemLists
 from hexdag_lab.views.model.finding import proposed_finding
+from hexdag_lab.views.model.findings import is_hidden
 from hexdag_lab.views.model.review_data import OfferData, TriedData
+from hexdag_lab.views.model.wording import clean
 
 MORE_CASES = 60
+MAX_VALUE = 200  #: characters of a tried result
 MANY_CASES = 1000  #: done cases, above which a new one does not refresh the offer, since a draw reads all keys
 
 _Made = dict[str, tuple[object, dict[str, Any]]]  # fields of cards by proposal, with what each was made of
@@ -127,4 +132,21 @@ def _compare(view: RunView, id_: str) -> TriedData | None:
     return {
         "actions": [changed_actions(changes) for changes in trial_action_changes(view, id_)],
         "items": ChangedItemLists().of({name: reader.changes(name) for name in reader.maps}),
+        "values": list(_tried_values(view, id_, reader)),
     }
+
+
+def _tried_values(view: RunView, id_: str, reader: TrialReader) -> Iterator[tuple[str, str, str]]:
+    """Yield each tried node that is no map, with the beginnings of its results in the run and in the trial."""
+    trial_view = view.in_state(reader.state)
+    for name in view.state.trials[id_].nodes:
+        is_single = name in reader.state.dag and name not in reader.maps
+        if is_single and (new_text := _result_text(trial_view, name)):
+            yield name, _result_text(view, name), new_text
+
+
+def _result_text(view: RunView, name: str) -> str:
+    record = view.state.nodes.get(name)
+    if record is None or record.state is not NodeState.SUCCEEDED or is_hidden(view.dag, name):
+        return ""
+    return clean(view.result_preview(name).text, MAX_VALUE)

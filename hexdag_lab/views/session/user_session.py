@@ -28,7 +28,7 @@ from hexdag_lab.core.votes.agent import Role
 from hexdag_lab.core.votes.ballot import Choice, choice_of
 from hexdag_lab.lab import Lab, Run, SharedDraft, Study
 from hexdag_lab.lab.file_support import built_in_agent, built_in_names
-from hexdag_lab.lab.proposal import Voted
+from hexdag_lab.lab.proposal import ProposalHandle, Voted
 from hexdag_lab.lab.queue import Queue
 from hexdag_lab.lab.run_index import GOING_ON
 from hexdag_lab.support.typed_values import parse_value
@@ -36,6 +36,7 @@ from hexdag_lab.views.model import messages, tally
 from hexdag_lab.views.model.case_rating import edited_expect, kept_note
 from hexdag_lab.views.model.decision import MOST_ROWS
 from hexdag_lab.views.model.drafts import SETTLED, offered
+from hexdag_lab.views.model.node_panel import own_values
 from hexdag_lab.views.model.questions import typed_result
 from hexdag_lab.views.model.tool_calls import has_objected, is_unreadable
 from hexdag_lab.views.model.wording import NOT_SIGNED_IN
@@ -178,6 +179,18 @@ class UserSession:
                 raise DagError(f"it was rejected: {proposal.why}")
 
         return self.act("propose a change", propose)
+
+    def submit(self, what: str, propose: Callable[[str], ProposalHandle]) -> str:
+        """Propose something in the user's name, and say what has become of it. It may have needed no vote."""
+        proposals: list[ProposalHandle] = []
+        if refusal := self.act(what, lambda by: proposals.append(propose(by))):
+            return refusal
+        (proposal,) = proposals
+        if proposal.state == "APPLIED":
+            return Success("It needed no further vote, and is applied.")
+        if proposal.terminal:
+            return f"It is {proposal.state.lower()}: {proposal.why}"
+        return Success(f"It is proposed as {proposal.id}.")
 
     def steer(self, run: Run, verb: str) -> str:
         """Pause, resume or cancel a run."""
@@ -335,8 +348,8 @@ def _again(user: UserSession, m: messages.DoAgain) -> str:
     evidence = proposal.evidence
     if evidence is not None and evidence.is_of_file:  # without its study, it would have no verdict and need no vote
         study = study_named(user.lab, evidence.study)
-        return user.act("propose again", lambda by: study.propose(evidence.experiment, by=by))
-    return user.act("propose again", lambda by: proposal.propose_again(by))
+        return user.submit("propose again", lambda by: study.propose(evidence.experiment, by=by))
+    return user.submit("propose again", proposal.propose_again)
 
 
 def _ask_again(user: UserSession, m: messages.DoAskAgain) -> str:
@@ -425,7 +438,7 @@ def _stale(user: UserSession, run: Run, _: messages.DoStale) -> str:
 
 
 def _revert(user: UserSession, run: Run, m: messages.DoRevert) -> str:
-    return user.act("go back to a version", lambda by: run.revert(int(m["to"]), by=by))
+    return user.submit("go back to a version", lambda by: run.revert(int(m["to"]), by=by))
 
 
 def _set_result(user: UserSession, run: Run, m: messages.DoSet) -> str:
@@ -436,8 +449,9 @@ def _set_result(user: UserSession, run: Run, m: messages.DoSet) -> str:
 def _change(user: UserSession, run: Run, m: messages.DoChange) -> str:
     """Give a node the edited parameters, so that it runs again with them."""
     node, given = str(m["node"]), {str(key): str(text) for key, text in m["params"].items()}
-    spec = run.view.dag.nodes[node]
-    shown = {**spec.params, **shown_params(spec)}
+    state = run.view.state
+    spec = state.dag.nodes[node]
+    shown = {**spec.params, **own_values(state, node)}
     new = {key: _edited_value(spec, key, text) for key, text in given.items() if text != repr(shown.get(key))}
     if not new:
         raise DagError("nothing has changed; edit a parameter first")

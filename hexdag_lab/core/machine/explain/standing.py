@@ -35,12 +35,12 @@ def standing(state: RunState, proposal: Proposal, viewer: str = "") -> tuple[str
     """Notes on a proposal's progress: a repeated vote, what it waits for, how newer versions affect it, and which
     changes voters request."""
     requests = map(_request, requests_in(state, proposal, viewer))
-    notes = [*progress_notes(state, proposal), *answer_notes(state, proposal, viewer)]
+    notes = [*progress_notes(state, proposal, viewer), *answer_notes(state, proposal, viewer)]
     return (*notes, *requests, *revision_notes(state, proposal, viewer))
 
 
-def progress_notes(state: RunState, proposal: Proposal) -> list[str]:
-    """The part of `standing` that is the same for every viewer."""
+def progress_notes(state: RunState, proposal: Proposal, viewer: str = "") -> list[str]:
+    """The part of `standing` that does not depend on the ballots that a viewer may see."""
     notes = []
     if state.is_suspended(proposal):
         edits = [id_ for id_ in proposal.edited_by if id_ in state.open]
@@ -63,7 +63,8 @@ def progress_notes(state: RunState, proposal: Proposal) -> list[str]:
         notes.append(f"replaces {clean(proposal.in_reply_to, 80)}")
     if proposal.renews and proposal.id in state.proposals:
         notes.append(f"renews {proposal.renews}, which had expired")
-    notes += filter(None, [describe_weightless_owner(state, proposal)])
+    if viewer in ("", state.owner):  # only the owner can follow its advice
+        notes += filter(None, [describe_weightless_owner(state, proposal)])
     notes += outcome_notes(state, proposal)
     notes += listening_notes(state, proposal)
     notes += _unmarked(state, proposal)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+
 from hexdag_lab.core.base.secrets import masked_text
 from hexdag_lab.core.dag.notes import NodeNote
 from hexdag_lab.core.machine.proposals.tool_votes import describe_objections, objections_to
@@ -76,6 +78,29 @@ def no_since_request(state: RunState, request: Proposal) -> str:
         if rejections := rejections_elsewhere(state, waiting.node, waiting.intent):
             return describe_rejection(state, waiting.node, rejections[0])
     return ""
+
+
+def rejected_forerunner(state: RunState, request: Proposal) -> Proposal | None:
+    """Return the rejected call that an open one repeats with a change; None if there is none.
+
+    That is the latest decided call of its tool in the same node or item that shares half of its arguments."""
+    call = request.call
+    if call is None or request.terminal or not call.arguments:
+        return None
+    arguments = json.loads(call.arguments)
+    voted_ids = (id_ for ids in state.steps.scope(call.node, call.scope).votes.values() for id_ in ids)
+    steps = (state.steps.entries[id_] for id_ in voted_ids)
+    for step in sorted(steps, key=lambda step: step.seq, reverse=True):
+        vote = state.proposals.get(step.request)
+        if vote is None or vote.call is None or vote.call.name != call.name:
+            continue
+        if not vote.terminal or (vote.decided_at or 0.0) > request.at:  # calls that have waited side by side
+            continue
+        earlier_arguments = json.loads(vote.call.arguments or "{}")
+        equal_count = sum(item in earlier_arguments.items() for item in arguments.items())
+        if equal_count >= len(arguments) // 2:
+            return vote if vote.state is ProposalState.REJECTED and objections_to(vote) else None
+    return None
 
 
 def has_read_note_since(state: RunState, rejected: StepEntry) -> bool:

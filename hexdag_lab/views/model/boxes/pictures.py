@@ -56,7 +56,9 @@ def proposal_picture(state: RunState, proposal: Proposal, rivals: Iterable[Propo
     if any(has_regions(node.new) for node in changeset.nodes.values()):  # the graph of a plain file is made by the lab
         return None
     if proposal.version is not None and proposal.version > 1:
-        return versions_picture(state, proposal.version - 1, proposal.version, reruns=changeset.results)
+        picture = versions_picture(state, proposal.version - 1, proposal.version, reruns=changeset.results)
+        # The present states say nothing about a version that has been replaced.
+        return with_states(picture, state) if picture and proposal.version == state.version else picture
     version = state.version
     if proposal.terminal or _target(proposal, state.dag) is None:
         version = proposal.checked or proposal.base

@@ -51,7 +51,10 @@ function Followed({
   useGoToTurn(talk, inCase?.wanted ?? wanted, shown?.thread, () => setPages(pages * 2));
   // Above the conversation of a node that has ended stands its result, and beside a rewind the start matters.
   const isOver = Boolean(shown?.thread.result || shown?.thread.error);
-  useLatestInSight(talk, shown?.rewind === null && !inCase && (hasTitle || Boolean(subject.call) || !isOver));
+  // After a note, the reader stays at the note, because the new pass begins by replaying the old answer.
+  const wasOver = useRef(false);
+  wasOver.current ||= isOver;
+  useLatestInSight(talk, shown?.rewind === null && !inCase && (hasTitle || Boolean(subject.call) || !wasOver.current));
   // The button that had the focus is gone, and may have been far down.
   useEffect(() => void (hasMoved.current && heading.current?.focus()), [shown?.rewind?.id]);
   if (!shown) return <p class="empty">{message ? `No conversation: ${message.error}` : "Loading …"}</p>;

@@ -312,7 +312,7 @@ function Decisions({ parts, reader: { query, change } }: Props) {
   const { total, noes, listed } = decisions;
   const isOpen = query.decisions > 0;
   const left = total - listed.length;
-  const rest = noes ? `In the other ${left === 1 ? "one" : left}, nobody has said no.` : "Nobody has said no.";
+  const rest = noes ? `In the other ${left === 1 ? "one" : left}, no person has said no.` : "No person has said no.";
   const showMore = () => change({ decisions: listed.length + 3 * PAGE });
   return (
     <Row

@@ -1,10 +1,13 @@
-// Finds nodes by part of a name or a parameter, by a state ("failed" or "state:failed"), or by a comparison ("score>0.9",
-// "seconds>10"). "+name" adds all upstream nodes, and "name+" all downstream nodes.
+// Finds nodes by part of a name, a parameter or a label, by a state ("failed" or "state:failed"), or by a comparison
+// ("score>0.9", "seconds>10"). "+name" adds all upstream nodes, and "name+" all downstream nodes.
 
 import type { Scene } from "./scene.ts";
 import { STATES } from "./states.tsx";
 
-const COMPARISON = /^([\w.]+)([<>=])(-?[\d.]+(?:e-?\d+)?)$/;
+const COMPARISON = /^([\w.]+)([<>=])(-?[\d.,]+(?:e-?\d+)?)$/;
+const ANY_METRIC = ["score", "value"];
+
+const numberIn = (text = "") => parseFloat(text.replaceAll(",", ""));
 
 /** Returns the nodes that match all words; undefined if there is no word. */
 export function find(scene: Scene, text: string): Set<number> | undefined {
@@ -24,13 +27,19 @@ function testFor(scene: Scene, word: string): (node: number) => boolean {
   const state = STATES.find((each) => each === word.replace(/^state:/, ""));
   if (state) return (node) => scene.shape(node) === state;
   if (word === "state:stale") return (node) => scene.stale.has(node);
-  const [, name, sign, limit] = COMPARISON.exec(word) ?? [];
-  if (!sign)
-    return (node) =>
-      [scene.name(node), scene.title(node), scene.picture.notes[node]].join(" ").toLowerCase().includes(word);
-  const metric = (node: number) => parseFloat((scene.labels.get(node) ?? "").replaceAll(",", ""));
+  const [, name = "", sign, limit] = COMPARISON.exec(word) ?? [];
+  const texts = (node: number) => [
+    scene.name(node),
+    scene.title(node),
+    scene.picture.notes[node],
+    scene.labels.get(node),
+  ];
+  if (!sign) return (node) => texts(node).join(" ").toLowerCase().includes(word);
+  const names = (node: number) => [...ANY_METRIC, scene.name(node), scene.metrics.get(node) ?? ""];
+  const isNamed = (node: number) => names(node).some((each) => each.toLowerCase() === name);
+  const metric = (node: number) => (isNamed(node) ? numberIn(scene.labels.get(node)) : NaN);
   const value = (node: number) => (name === "seconds" ? (scene.seconds[node] ?? 0) : metric(node));
-  return (node) => Math.sign(value(node) - Number(limit)) === "<=>".indexOf(sign) - 1;
+  return (node) => Math.sign(value(node) - numberIn(limit)) === "<=>".indexOf(sign) - 1;
 }
 
 function reachable(starts: number[], edges: [number, number][]): Set<number> {

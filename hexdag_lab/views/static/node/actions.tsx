@@ -42,7 +42,7 @@ function whatRemovalDoes({ below, needed_by: others }: NodeData): string {
 }
 
 export function Actions({ node: data, acts }: { node: NodeData; acts: Acts }) {
-  const { said, say, send } = useAction(acts);
+  const { said, say, busy, send } = useAction(acts);
   const [form, setForm] = useState<Form>("");
   const [reason, setReason] = useState("");
   const [value, setValue] = useState("");
@@ -54,6 +54,8 @@ export function Actions({ node: data, acts }: { node: NodeData; acts: Acts }) {
   const isDone = state === "SUCCEEDED";
   const submit = (action: Parameters<Acts>[0]) => async (event?: Event) => {
     event?.preventDefault();
+    const isDoubleClick = event instanceof MouseEvent && event.detail > 1;
+    if (busy || isDoubleClick) return;
     if (!(await send(action))) setForm("");
   };
   const opener = (name: Form, text: string) => {
@@ -115,8 +117,8 @@ export function Actions({ node: data, acts }: { node: NodeData; acts: Acts }) {
       {opener("remove", "Remove…")}
       {hasStopped && !data.task && !data.finding && (
         <p class="dim">
-          To change its code, change the function {data.function} in the notebook and call reload({data.function}) on
-          this run.
+          To change its code, edit the function {data.function} and{" "}
+          {data.follows_cell ? "run its cell" : `call reload(${data.function}) on this run`}.
         </p>
       )}
       <Said text={said} />

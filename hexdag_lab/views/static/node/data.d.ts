@@ -68,6 +68,8 @@ export interface NodeData {
   /** The keys of the notes that have passed their vote. */
   removable_notes: string[];
   takes_notes: boolean;
+  /** Whether running its cell gives the run its new code. */
+  follows_cell: boolean;
   note_risks: string[];
 }
 

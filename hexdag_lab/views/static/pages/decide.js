@@ -63,7 +63,11 @@ export function Decide({ data, acts, go, hasKeys }) {
   const together = cards.filter((card) => alike.includes(card.id));
   const approveAll = async () =>
     say(await acts({ act: "vote_all", proposals: together.map((card) => [card.id, card.seen]) }));
+  // The vote of a requested reviewer is wanted although others decide.
+  const unreviewed = data.cards.filter((card) => !card.calls && card.may_vote && !card.has_voted && !card.is_own);
+  const review = `${unreviewed.length} ${unreviewed.length === 1 ? "proposal is" : "proposals are"} open to your review`;
   const nothing = others ? "Nothing waits for your decision" : "Nothing waits for a decision";
+  const idle = unreviewed.length ? review : nothing;
   const runs = [...new Set(cards.map((card) => card.file || card.run))].join(", ");
   const oldest = Math.min(...cards.map((card) => card.at));
   /** @type {(card: Listed, form?: { compact?: boolean, folded?: boolean }) => unknown} */
@@ -101,7 +105,7 @@ export function Decide({ data, acts, go, hasKeys }) {
   const all = `Approve all ${together.length} that only add nodes from the catalog, and that nobody opposes`;
   return html`<main class="page" ref=${inbox.page}>
     <header>
-      <h2 tabindex="-1">${count ? `${count} ${count === 1 ? "decision waits" : "decisions wait"}` : nothing}</h2>
+      <h2 tabindex="-1">${count ? `${count} ${count === 1 ? "decision waits" : "decisions wait"}` : idle}</h2>
       ${cards.length > 0 && html`<span class="dim">in ${runs} · oldest ${ago(oldest)}</span>`}
       ${together.length > 1 && html`<button type="button" onClick=${approveAll}>${all}</button>`}
     </header>

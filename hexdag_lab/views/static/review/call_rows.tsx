@@ -11,7 +11,7 @@ import { useSeen, useSize } from "./hooks.ts";
 
 export const FIRST_ROWS = 10;
 const MAX_UNFOLDED = { characters: 600, lines: 12 };
-const MAX_FOLDED_FIELDS = { count: 6, characters: 160 };
+export const MAX_FOLDED_FIELDS = { count: 6, characters: 160 };
 const COLUMN_WIDTH = 110; // pixels; with less for each, rows become blocks
 const OTHER_COLUMNS = 3; // the item, the age and the links
 const MINUTE = 60;

@@ -20,12 +20,19 @@ export const CaseViewer = createContext<ComponentType<CasesProps> | null>(null);
 export function Tested({ card, acts }: Props) {
   const { test, trial } = card;
   if (test) return <CaseTest card={card} acts={acts} test={test} />;
-  if (!trial?.actions.length && !trial?.items.length) return null;
+  if (!trial?.actions.length && !trial?.items.length && !trial?.values?.length) return null;
   return (
     <section class="case-test" aria-label="Trial">
       <p class="test-head">
         <b>What its trial has changed</b>
       </p>
+      {trial.values?.map(([node, before, after]) => (
+        <p key={node}>
+          <code>{node}</code> {before && before !== after && [<bdi class="dim">{before}</bdi>, " → "]}
+          <bdi>{after}</bdi>
+          {before === after && <span class="dim"> (reads as before)</span>}
+        </p>
+      ))}
       {trial.actions.map((actions) => (
         <ChangedActionList key={actions.node} of={actions} />
       ))}

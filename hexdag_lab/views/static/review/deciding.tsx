@@ -3,7 +3,7 @@
 import { useContext, useRef, useState } from "preact/hooks";
 import type { BallotData, CardData, DoVote } from "../messages.d.ts";
 import type { Acts } from "../pages/actions.d.ts";
-import { useClock } from "../workbench/parts.js";
+import { Twice, useClock } from "../workbench/parts.js";
 import { Barred, Said } from "./controls.tsx";
 import { useAction } from "./hooks.ts";
 import { Host } from "./host.ts";
@@ -68,6 +68,8 @@ export function useDeciding(card: CardData, acts: Acts) {
   };
   const giveTime = (study: string) =>
     sendWithReason({ act: "extend_study", study, ...MORE_TIME }, unread ?? "", "You have asked for more time.");
+  const [hasProposedAgain, setProposedAgain] = useState(false);
+  const proposeAgain = async () => setProposedAgain(!(await action.send({ act: "again", proposal: card.id })));
   const edit = JSON.stringify([left, values]);
   const proposeEdit = async () => {
     const kept = (card.added?.rows ?? []).map(({ node }) => node).filter((node) => !left.includes(node));
@@ -91,6 +93,8 @@ export function useDeciding(card: CardData, acts: Acts) {
     decide,
     giveTime,
     proposeEdit,
+    proposeAgain,
+    hasProposedAgain,
   };
 }
 
@@ -158,16 +162,16 @@ export function Withdraw({ card, deciding: { busy, reason, send } }: Props) {
   );
 }
 
+/** It asks first, because the proposal of somebody who decides alone is applied without a vote. */
 export const ProposeAgain = ({ card, deciding }: Props) => (
   <>
     {" "}
-    <button
-      type="button"
-      disabled={deciding.busy || !card.source}
-      onClick={() => deciding.send({ act: "again", proposal: card.id }, "It is proposed again.")}
-    >
-      Propose again
-    </button>
+    <Twice
+      label="Propose again"
+      again="Propose it as your own? It may apply at once"
+      disabled={deciding.busy || !card.source || deciding.hasProposedAgain}
+      act={deciding.proposeAgain}
+    />
     {!card.file && !card.is_of_queue && (
       <small class="dim"> Nodes that have finished without it would run again.</small>
     )}
@@ -182,12 +186,15 @@ export function Buttons({ card, deciding }: Props) {
   const offersTrial = useRef(false);
   offersTrial.current ||= isTriable && (card.needs_you || (card.may_vote && mayVote(card)));
   if (card.barred) return <Barred why={card.barred} />;
+  const hasNoReader = card.evidence || card.fix || card.is_own || card.no_revision;
+  const isAsking = deciding.reason || card.ballots.some(({ choice }) => choice === "request_changes");
   return (
     <>
       <Opponents card={card} />
+      {isAsking && card.no_revision && <p class="opponents warn">{card.no_revision}</p>}
       <input
         class="reason"
-        placeholder={card.evidence || card.fix || card.is_own ? "reason (optional)" : `reason (goes to ${card.by})`}
+        placeholder={hasNoReader ? "reason (optional)" : `reason (goes to ${card.by})`}
         aria-label="Reason"
         value={deciding.reason}
         onInput={(event) => deciding.setReason(event.currentTarget.value)}

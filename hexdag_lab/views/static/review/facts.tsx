@@ -35,8 +35,11 @@ const CHOICES: Record<string, [words: string, tone: string]> = {
 };
 
 /** "✓ Applied by dana". */
-export function outcomeOf({ state, decided_by: by, answer }: CardData): string {
+export function outcomeOf({ state, decided_by: by, answer, ballots }: CardData): string {
   if (answer?.outcome) return answer.outcome;
+  const askers = ballots.filter(({ choice }) => choice === "request_changes").map(({ voter }) => voter);
+  const isRefused = by === "checks" || ballots.some(({ choice }) => choice === "reject");
+  if (state === "REJECTED" && askers.length && !isRefused) return `↩ Sent back by ${askers.join(", ")}`;
   return (OUTCOMES[state] ?? "Open") + (by && by !== "checks" && state !== "EXPIRED" ? ` by ${by}` : "");
 }
 
@@ -124,6 +127,14 @@ export const Action = ({ card }: Props) =>
   card.action ? (
     <p data-part="action">
       <span class="dim">Change:</span> {card.action}
+    </p>
+  ) : null;
+
+/** A plan is judged by its goal, which only the page of its run has in the header. */
+export const Goal = ({ card }: Props) =>
+  card.goal ? (
+    <p data-part="goal">
+      <span class="dim">Goal:</span> <bdi>{card.goal}</bdi>
     </p>
   ) : null;
 

@@ -13,7 +13,7 @@ import { Choices } from "./choices.tsx";
 import { Badge, Doubts, Figure, Link, Said } from "./controls.tsx";
 import { Buttons, isDecided, Limit, mayProposeAgain, ProposeAgain, summaryOf, useDeciding } from "./deciding.tsx";
 import { Terms } from "./evidence.tsx";
-import { Action, Advice, Change, Checks, Facts, Letter, Notes, Objective } from "./facts.tsx";
+import { Action, Advice, Change, Checks, Facts, Goal, Letter, Notes, Objective } from "./facts.tsx";
 import { outcomeOf, Relations, Scores, Since, Vote, Votes, Waits } from "./facts.tsx";
 import { useSeen, useSize } from "./hooks.ts";
 import { Host } from "./host.ts";
@@ -210,7 +210,7 @@ function Proposal({ card, data, acts, to }: ProposalProps) {
                 Back to Decide
               </button>
             )}
-            {deciding.failed && <Said text={deciding.said} />}
+            {(deciding.failed || deciding.hasProposedAgain) && <Said text={deciding.said} failed={deciding.failed} />}
           </>
         )}
         <Sharing card={card} data={data} acts={acts} />
@@ -279,6 +279,7 @@ function Heading({ card, data, to }: Pick<ProposalProps, "card" | "data" | "to">
         )}
         {toDecide && <Link act={toDecide}>All decisions</Link>}
       </div>
+      <Goal card={card} />
       {isDecided(card) && <Action card={card} />}
       <p class="dim">
         <b>{(card.file && authors) || card.by}</b> proposed this {ago(card.at)} for{" "}

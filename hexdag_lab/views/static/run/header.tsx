@@ -2,7 +2,7 @@
 
 import { Ellipsis, Maximize2, Minimize2 } from "lucide-preact";
 import type { ComponentChildren } from "preact";
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import type { Acts } from "../pages/actions.d.ts";
 import { download } from "../workbench/download.ts";
 import { duration, now } from "../workbench/format.js";
@@ -31,7 +31,14 @@ export function Header(props: Props) {
   const { run, nav, me, bench, children, find = (text) => bench.find(text), showHealth, review } = props;
   const [said, say] = useState("");
   useClock(Boolean(run.queue));
-  const send = (action: Parameters<Acts>[0]) => async () => say(await bench.acts(action));
+  const isSending = useRef(false);
+  // The second half of a double click would repeat the action, or meet the button that has taken its place.
+  const once = (act: () => Promise<void>) => async (event?: MouseEvent) => {
+    if (isSending.current || (event?.detail ?? 0) > 1) return;
+    isSending.current = true;
+    await act().finally(() => (isSending.current = false));
+  };
+  const send = (action: Parameters<Acts>[0]) => once(async () => say(await bench.acts(action)));
   const may = mayChange(run, me);
   const maySteer = may && run.may_steer && !run.resting;
   const hasTools = Boolean(children) && !run.queue;
@@ -92,7 +99,7 @@ export function Header(props: Props) {
             type="button"
             class="primary"
             title={repairs.map(({ node, text }) => `Sends ${node} the note: ${text}`).join("\n")}
-            onClick={() => void askForRepairs()}
+            onClick={once(askForRepairs)}
           >
             {repairs.length === 1 ? "Ask for a repair" : `Ask for ${repairs.length} repairs`}
           </button>

@@ -4,8 +4,9 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import type { DiffData } from "../messages.d.ts";
 import type { Acts, Go } from "../pages/actions.d.ts";
 import { VersionGraph, type VersionPair } from "../pages/versions.js";
-import { Link } from "../review/controls.tsx";
+import { Link, Said } from "../review/controls.tsx";
 import { Diff } from "../review/diff.tsx";
+import { useAction } from "../review/hooks.ts";
 import { type Column, Table } from "../table/table.tsx";
 import { clock } from "../workbench/format.js";
 import { Twice } from "../workbench/parts.js";
@@ -33,7 +34,7 @@ const FEW_EVENTS = 12;
 const idOf = (row: Row) => ("number" in row ? `v${row.number}` : row.id);
 
 export function History({ pane, current, go, acts }: Props) {
-  const [said, say] = useState("");
+  const { said, failed, send } = useAction(acts ?? (async () => ""));
   const [old, young] = pane.compared;
   const comparison = useRef<HTMLElement>(null);
   // It stands below the table, which may be long.
@@ -56,7 +57,7 @@ export function History({ pane, current, go, acts }: Props) {
           class="go-back"
           label="Go back to it"
           again={`Propose to go back to v${number}?`}
-          act={async () => say((await acts({ act: "revert", to: number })) || `Proposed: back to v${number}`)}
+          act={() => send({ act: "revert", to: number })}
         />
       )}
     </div>
@@ -82,7 +83,7 @@ export function History({ pane, current, go, acts }: Props) {
   return (
     <div class="history">
       <Table {...{ columns, rows, idOf }} label="Versions" look="stacks" selected={`v${young}`} />
-      {said && <p role="status">{said}</p>}
+      <Said text={said} failed={failed} />
       {pane.diff && (
         <section ref={comparison}>
           <h4>

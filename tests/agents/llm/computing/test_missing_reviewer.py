@@ -6,6 +6,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.cli.main import main
+from hexdag_lab.lab.waiting import _would_block
 from hexdag_lab.testing.endpoint import Misbehaviour
 from hexdag_lab.views.model.decision import decision
 from hexdag_lab.views.model.finding import finding_of
@@ -64,6 +65,18 @@ def test_asking_again_gets_the_review_without_a_new_answer(lab, serve):
     assert finding_of(run.view, "answer")["remarks"] == []
 
 
+def test_an_approved_answer_shows_what_it_has_cost(lab, serve):
+    add_analyst(lab, serve, *total_times(1), price=(500, 500))
+    add_reviewer(lab, serve, REFUSED)
+    run = ask(lab)
+    proposal = waiting_for(run, "dana")
+    cost = finding_of(run.view, "answer")["cost"]
+    proposal.vote("dana", "approve")
+    results_of(run)
+    assert cost
+    assert finding_of(run.view, "answer")["cost"] == cost
+
+
 @pytest.mark.parametrize(("lab_options", "seconds"), [({}, 3), ({"policy": hx.Majority() & hx.Deadline(3)}, 60)])
 def test_a_slow_reviewer_has_all_its_time_again(lab, serve, seconds):
     is_mended, has_ended = threading.Event(), threading.Event()
@@ -87,6 +100,10 @@ def test_asking_again_calls_a_suspended_reviewer_and_no_other(lab, serve):
         waiting_for(run, "dana").ask_again()
     proposal = waiting_for(run, "dana")
     assert "reviewer" in run.state.suspended
+    assert card_of(run, proposal)["answer"]["why_asked"].endswith("reviewer failed again, on try 3.")
+    assert f"reviewer failed to review the answer to answer, and lab.proposal('{proposal.id}').ask_again()" in str(
+        _would_block(run.state, "dana")
+    )
     proposal.ask_again()
     assert results_of(run)["answer"] == 6
     assert (len(reviewer.asked), len(other.asked), dict(run.state.suspended)) == (4, 1, {})
