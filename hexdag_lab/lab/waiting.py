@@ -25,6 +25,7 @@ from hexdag_lab.core.machine.explain.needed import describe_wait, needed_for, re
 from hexdag_lab.core.machine.explain.why import why
 from hexdag_lab.core.machine.model_calls.cost_guard import open_holds, why_held
 from hexdag_lab.core.machine.proposals import apply_proposal
+from hexdag_lab.core.machine.proposals.answer_reviews import failed_reviewers
 from hexdag_lab.core.machine.questions.questions import awaited_servers, may_answer, unanswered
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
@@ -101,7 +102,7 @@ def wait(
             if is_in_cell and (people := awaited_people(state)):
                 if is_enough(state):
                     return state
-                raise _would_block(people)
+                raise _would_block(state, people)
     finally:
         future.cancel()
 
@@ -173,7 +174,7 @@ async def awaited(
             if deaf and (people := awaited_people(state := feed.state)):
                 if is_enough(state):
                     return state
-                raise _would_block(people)
+                raise _would_block(state, people)
         return future.result()
     finally:
         future.cancel()
@@ -193,8 +194,12 @@ def told_left(say: Callable[[str], None], leave: str) -> Tell:
     return tell
 
 
-def _would_block(people: str) -> WouldBlock:
+def _would_block(state: RunState, people: str) -> WouldBlock:
     text = f"only a person can decide now ({people}), and this cell would block the kernel until then"
+    for proposal in state.open_answers():
+        if agents := failed_reviewers(state, proposal):
+            retry = f"lab.proposal({proposal.id!r}).ask_again() asks again"
+            text += f"; {', '.join(agents)} failed to review the answer to {proposal.node}, and {retry}"
     fix = "decide before the next cell (ipykernel 7 handles buttons at any time)" if deaf_in_cells() else "use `await`"
     return WouldBlock(
         text, rule="would-block", fix=f"end the cell and {fix}, or do it in code: p.vote(...), question.answer(...)"

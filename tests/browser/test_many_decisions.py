@@ -104,6 +104,10 @@ def test_one_call_is_rejected_and_approve_all_leaves_out_one_that_came_later(lab
     button(page.locator("[data-call]", has_text="Dutch"), "Answer this one").click()
     page.get_by_label("Reason").fill("Old prices")
     button(page, "Reject").click()
+    if is_long:
+        expect(button(page, "Approve all 2")).to_be_disabled()
+        button(page, "Read the long arguments before you approve").click()
+        expect(page.locator("[data-head=text]")).to_have_count(2)
     button(page, "Approve all 2").hover()
     place = button(page, "Approve all 2").bounding_box()
 
@@ -132,6 +136,7 @@ def test_the_buttons_for_one_call_do_not_turn_to_all_when_a_colleague_decides_it
     page.get_by_text("That call is decided").wait_for()
     expect(button(page, "Approve")).to_be_disabled()
     button(page, "Back to all").click()
+    button(page, "Read the long arguments before you approve").click()
     expect(button(page, "Approve all 2")).to_be_enabled()
 
 

@@ -260,7 +260,7 @@ def test_who_proposes_again_by_a_press_is_the_proposer(screen: Screen, run: hx.R
     p = asked(run)
     until(lambda: p.id in screen.cards())
     assert screen.act("vote", proposal=p.id, choice="reject", seen=screen.cards()[p.id]["seen"]) == ""
-    assert screen.act("again", proposal=p.id) == ""
+    assert screen.act("again", proposal=p.id) == "It needed no further vote, and is applied."
     again = list(run.proposals.values())[-1]
     assert (again.by, again.summary, again.id != p.id) == ("dana", p.summary, True)
     until(lambda: run.nodes["deep"].state == "SUCCEEDED")
@@ -319,7 +319,7 @@ def test_a_node_shows_its_result_and_can_be_run_again_set_and_gone_back_from(scr
     assert screen.act("set", node="fit", value="99", reason="by hand") == ""
     until(lambda: screen.parts["node"]["result"]["data"] == 99)
     assert screen.parts["node"]["set_by"] == "dana"
-    assert screen.act("revert", to=1) == ""
+    assert screen.act("revert", to=1) == "It needed no further vote, and is applied."
     until(lambda: screen.parts["node"]["set_by"] == "")
     assert screen.act("rerun", node="fit") == ""
     until(lambda: run.feed.state.nodes["fit"].started == 2)

@@ -602,6 +602,7 @@ class LabelsMessage(TypedDict):
     t: Literal["labels"]
     labels: dict[str, str]
     stale: list[str]
+    metrics: NotRequired[dict[str, str]]  # the name of the metric that each of these labels shows
     calls: NotRequired[dict[str, tuple[str, str]]]  # the calls and the dollars of a node; empty texts if it has none
 
 

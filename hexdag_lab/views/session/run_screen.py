@@ -138,7 +138,7 @@ class RunScreen:
                 if message["t"] == "graph":  # it has no labels, and the text may have been told already
                     labels, self._labels, old, self._stale = self._labels, {}, self._stale, []
                     self._call_labels = {}
-                    self._label(labels, old, box_labels(state))
+                    self._label(state, labels, old, box_labels(state))
 
     # -- the rest
 
@@ -160,7 +160,7 @@ class RunScreen:
                     self._call_labels = {}
         found = self._metrics(view, state)
         if whole and (self._has_sent_graph or not self.findings.is_open):
-            self._label(run_panel.labels(state, found), list(outdated(state)), box_labels(state))
+            self._label(state, run_panel.labels(state, found), list(outdated(state)), box_labels(state))
         if self.node not in state.nodes:
             self.node = ""
         head = run_panel.header(state, found, self._viewer, self._seconds_left(moment))
@@ -190,7 +190,7 @@ class RunScreen:
         """The header and the team. It also sends the labels of the graph."""
         parts = self.parts(whole=False)
         state = self.run.feed.marked_state
-        self._label(run_panel.labels(state, self._found), list(outdated(state)), box_labels(state))
+        self._label(state, run_panel.labels(state, self._found), list(outdated(state)), box_labels(state))
         return {**parts, "members": members(state, self._viewer)}
 
     def node_parts(self) -> ShownParts:
@@ -255,11 +255,15 @@ class RunScreen:
         self._read = state.nodes  # only now: if a read fails, it is repeated next time
         return dict(self._found)
 
-    def _label(self, labels: Mapping[str, str], old: list[str], calls: dict[str, tuple[str, str]]) -> None:
+    def _label(
+        self, state: RunState, labels: Mapping[str, str], old: list[str], calls: dict[str, tuple[str, str]]
+    ) -> None:
         """Send the graph the labels that have changed, and the `old` nodes, whose results are outdated."""
         changed = {name: text for name, text in labels.items() if self._labels.get(name) != text}
         changed |= dict.fromkeys(self._labels.keys() - labels.keys(), "")
         message = LabelsMessage(t="labels", labels=changed, stale=old)
+        if changed:
+            message["metrics"] = run_panel.label_metrics(state, self._found, changed)
         if calls != self._call_labels:
             new = {name: texts for name, texts in calls.items() if self._call_labels.get(name) != texts}
             message["calls"] = new | dict.fromkeys(self._call_labels.keys() - calls.keys(), ("", ""))

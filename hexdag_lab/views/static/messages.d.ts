@@ -809,6 +809,9 @@ export interface LabelsMessage {
     [k: string]: string;
   };
   stale: string[];
+  metrics?: {
+    [k: string]: string;
+  };
   calls?: {
     /**
      * @minItems 2
@@ -1855,6 +1858,8 @@ export interface CardData {
   tried: boolean;
   editable: boolean;
   is_of_queue?: boolean;
+  goal?: string;
+  no_revision?: string;
   test?: CaseReport | null;
   offers?: OfferData[];
   trial?: TriedData | null;
@@ -2209,6 +2214,7 @@ export interface OfferData {
 export interface TriedData {
   actions: ChangedActions[];
   items: ChangedItems[];
+  values?: [string, string, string][];
 }
 /**
  * What the card of an answer has beside its finding. A decided card in a list has only this.

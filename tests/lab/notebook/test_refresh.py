@@ -3,12 +3,14 @@
 import time
 from importlib import import_module
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.lab.notebook.live_graph import live_graph_of
 from hexdag_lab.lab.notebook.refresh import refresh
+from hexdag_lab.views.model.node_panel import node_panel
 from tests.lab.conftest import until
 
 execute_module = import_module("hexdag_lab.worker.execute")
@@ -26,6 +28,19 @@ def rated(notebook):
     notebook.open()
     notebook.cells("RATE = 2", SCALED, REPORT, CHART, "run.wait(20)")
     return notebook
+
+
+def test_in_a_kernel_the_notice_is_replaced_when_the_results_are_fresh(rated, monkeypatch):
+    output = Mock()
+    monkeypatch.setattr("hexdag_lab.views.notebook.live_cells.in_kernel", lambda: True)
+    monkeypatch.setattr("hexdag_lab.views.notebook.live_cells.DisplayHandle", lambda: output)
+    rated.cell("RATE = 5")
+    assert output.display.call_args.args[0]["text/plain"].startswith("outdated: scaled, chart, report (RATE changed)")
+    assert not output.update.called
+    rated.cell("run.run_stale()\nrun.wait(20)")
+    until(lambda: output.update.called)
+    assert output.update.call_args.args[0] == {"text/plain": "no longer outdated: scaled, chart, report"}
+    assert node_panel(rated.get("run.view"), "scaled", {}, [])["follows_cell"]
 
 
 def test_a_changed_constant_marks_all_below_and_says_so_once(rated):

@@ -31,6 +31,8 @@ def check_line(state: RunState) -> str:
         return f"being checked in v{state.version}, by {done_when.name}()"
     if (check := state.discussion.goal_check) is None:
         return f"not checked yet; {done_when.name}() checks it when the work is done"
+    if check.version != state.version:
+        return f"not checked in v{state.version}; it was {describe_check(check)}"
     if stale_nodes := stale_in_check(state):
         return f"{describe_check(check)} (stale: {first_few(stale_nodes, MAX_NAMED)})"
     return describe_check(check)

@@ -12,7 +12,9 @@ from hexdag_lab.core.machine.discussion.turns import why_settled
 from hexdag_lab.core.machine.proposals import apply_proposal
 from hexdag_lab.core.machine.proposals import conflicts as proposal_conflicts
 from hexdag_lab.core.machine.proposals.lost_work import lost_proposals
+from hexdag_lab.core.machine.proposals.tool_votes import describe_objections
 from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.core.proposals.turn import AgentFailure, AgentTurn
 
 from .lost_notes import lost_notes_in_header
@@ -127,12 +129,20 @@ def turn_outcome(state: RunState, turn: AgentTurn) -> str:
         return f"{turn.agent} {activity(turn)}"
     if turn.proposed:
         proposal = state.proposals[turn.proposed]
-        return f"the proposal of {turn.agent} is {proposal.state.lower()} ({_quoted(proposal.why)})"
+        return f"the proposal of {turn.agent} is {proposal.state.lower()} ({_quoted(_cause_of_end(state, proposal))})"
     if turn.state == "failed":
         return f"{turn.agent} has failed ({_quoted(turn.why)})"
     if turn.why:
         return f"{turn.agent} has stopped, because {turn.why}"
     return f'{turn.agent} says "{_quoted(turn.answer)}"' if turn.answer else f"{turn.agent} proposes nothing"
+
+
+def _cause_of_end(state: RunState, proposal: Proposal) -> str:
+    """Return who has rejected a proposal and why. Its own `why` only has the shares of the vote."""
+    is_voted_down = proposal.state is ProposalState.REJECTED and proposal.broken is None
+    if is_voted_down and not proposal.sealed_to("", state.policy_for(proposal)):
+        return describe_objections(proposal) or proposal.why
+    return proposal.why
 
 
 def _quoted(text: str) -> str:

@@ -15,6 +15,8 @@ export class Scene {
   readonly numbers = new Map<string, number>();
   readonly letters: Map<number, string>;
   readonly labels = new Map<number, string>();
+  /** The name of the metric that each label shows. */
+  readonly metrics = new Map<number, string>();
   readonly progress = new Map<number, Progress>();
   readonly seconds: number[];
   stale = new Set<number>();
@@ -57,7 +59,7 @@ export class Scene {
   isInRun = (node: number) => this.numbers.get(this.name(node)) === node;
 
   shape(node: number): Shape {
-    return this.mark(node).shape ?? this.state(node) ?? "plain";
+    return this.state(node) ?? this.mark(node).shape ?? "plain";
   }
 
   private state(node: number): Shape | undefined {
@@ -127,7 +129,7 @@ export class Scene {
     this.touch([...message.nodes.map(([node]) => node), ...named]);
   }
 
-  takeLabels({ labels, stale, calls = {} }: LabelsMessage): void {
+  takeLabels({ labels, stale, metrics = {}, calls = {} }: LabelsMessage): void {
     const wereStale = this.stale;
     this.stale = new Set(this.known(stale));
     this.staleCounts = new Map();
@@ -135,6 +137,7 @@ export class Scene {
       if (group) this.staleCounts.set(group, this.countStale(group) + 1);
     }
     for (const [name, text] of Object.entries(labels)) this.labels.set(this.numbers.get(name) ?? -1, text);
+    for (const [name, metric] of Object.entries(metrics)) this.metrics.set(this.numbers.get(name) ?? -1, metric);
     for (const [name, words] of Object.entries(calls)) this.calls.set(this.numbers.get(name) ?? -1, words);
     this.touch([...wereStale, ...this.stale, ...this.known([...Object.keys(labels), ...Object.keys(calls)])]);
   }

@@ -13,6 +13,9 @@ type Choice = NonNullable<DoVoteAll["choice"]>;
 type Props = {
   chosen: ToolCallRow[];
   unfolded: RowSet;
+  /** Whether a call's texts are behind its line in a list. */
+  isUnopened?: (row: ToolCallRow) => boolean;
+  onRead?: () => void;
   ticked?: RowSet | undefined;
   offersDone: boolean;
   acts: Acts;
@@ -55,7 +58,12 @@ export function CallButtons(props: Props) {
   const footer = useRef<HTMLElement>(null);
   const height = useSize(footer)?.height ?? 0;
   useLayoutEffect(() => footer.current?.parentElement?.style.setProperty("--footer", `${height}px`), [height]);
-  const unread = scope ? [] : chosen.filter((row) => row.arguments?.some(isLong) && !unfolded.has(row));
+  const isFolded = (row: ToolCallRow) => row.arguments?.some(isLong) && !unfolded.has(row);
+  const unread = chosen.filter((row) => isFolded(row) || props.isUnopened?.(row));
+  const read = () => {
+    unfolded.set(unread, true);
+    props.onRead?.();
+  };
   const withMessages = chosen.filter((row) => row.group?.count);
   const isNew = useIsNew(ticked ? [] : withMessages); // a tick does not carry over
   const messages = withMessages.reduce((sum, row) => sum + (row.group?.count ?? 0), 0);
@@ -85,7 +93,7 @@ export function CallButtons(props: Props) {
     <footer ref={footer}>
       {unread.length > 0 && (
         <p class="read-on">
-          <Link act={() => unfolded.set(unread, true)}>Read the long arguments before you approve</Link>
+          <Link act={read}>Read the long arguments before you approve</Link>
         </p>
       )}
       {advised > 0 && advised < chosen.length && (

@@ -4,26 +4,37 @@ import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { ArgumentData, ToolCallRow } from "../messages.d.ts";
 import { NEW_FOR } from "./call_buttons.tsx";
-import { Fields, FIRST_ROWS, nameOf } from "./call_rows.tsx";
+import { Fields, FIRST_ROWS, MAX_FOLDED_FIELDS, nameOf } from "./call_rows.tsx";
 import { counted } from "./numbers.ts";
 
 export type CallList = ReturnType<typeof useCallList>;
 type Props = { rows: ToolCallRow[] };
 
+const TOGETHER = 5; // seconds from the first call, within which others count as arriving with it
 const MAX_SHORT = 80; // characters of an argument that fits into a line of the list
 
 const idsOf = (rows: ToolCallRow[]) => rows.map(({ id }) => id);
 const isText = ({ text }: ArgumentData) => text.length > MAX_SHORT || text.includes("\n");
 
-/** Lists the calls that wait when the card is first drawn. Later ones wait for `showAll`, or until these are gone. */
-export function useCallList(waiting: ToolCallRow[]) {
+/**
+ * Lists the calls that wait when the card is first drawn, and those that come with them, unless the card `isInUse`.
+ * Later ones wait for `showAll`, or until these are gone.
+ */
+export function useCallList(waiting: ToolCallRow[], isInUse: boolean) {
   const state = useRef({ ids: idsOf(waiting.slice(0, FIRST_ROWS)), replacements: 0 }).current;
+  const opened = useRef(new Set<string>()).current;
   const [, setShown] = useState<string[]>();
   const [picked, setPicked] = useState("");
   const [alone, setAlone] = useState("");
   const [settled, setSettled] = useState(0);
   if (waiting.length && !waiting.some(({ id }) => state.ids.includes(id))) {
     state.ids = idsOf(waiting.slice(0, FIRST_ROWS));
+    state.replacements += 1;
+  }
+  const firstAt = waiting.find(({ id }) => state.ids.includes(id))?.at ?? 0;
+  const together = waiting.filter(({ id, at }) => !state.ids.includes(id) && at - firstAt <= TOGETHER);
+  if (together.length && state.ids.length < FIRST_ROWS && !isInUse) {
+    state.ids = [...state.ids, ...idsOf(together)].slice(0, FIRST_ROWS);
     state.replacements += 1;
   }
   // A click that was meant for the earlier calls must not meet those that take their place.
@@ -37,11 +48,13 @@ export function useCallList(waiting: ToolCallRow[]) {
     return { ...row, name: hasNamesake ? `${row.title}, ${row.id}` : row.title };
   });
   const pickedRow = rows.find(({ id }) => id === picked) ?? rows[0];
+  if (pickedRow) opened.add(pickedRow.id);
   return {
     rows,
     picked: pickedRow ? [pickedRow] : [],
     /** Whether the viewer has picked a call. Until then, the first one is shown. */
     hasPicked: Boolean(picked),
+    wasPicked: (row: ToolCallRow) => opened.has(row.id),
     /** The call that gets an answer of its own. If a colleague decides it, the buttons do not turn to all. */
     alone,
     isReplaced: settled !== state.replacements,
@@ -59,10 +72,12 @@ export function useCallList(waiting: ToolCallRow[]) {
   };
 }
 
+/** What the card's line of equal arguments would fold away is left with the calls. */
 export function equalArguments(rows: ToolCallRow[]): ArgumentData[] {
   const isIn = (row: ToolCallRow, { name, text, is_number: isNumber }: ArgumentData) =>
     row.arguments?.some((one) => one.name === name && one.text === text && one.is_number === isNumber);
-  return rows[0]?.arguments?.filter((argument) => rows.every((row) => isIn(row, argument))) ?? [];
+  const equal = rows[0]?.arguments?.filter((argument) => rows.every((row) => isIn(row, argument))) ?? [];
+  return equal.filter(({ text }) => text.length <= MAX_FOLDED_FIELDS.characters).slice(0, MAX_FOLDED_FIELDS.count);
 }
 
 function ownArguments(row: ToolCallRow, rows: ToolCallRow[]): ArgumentData[] {

@@ -9,12 +9,13 @@ import { ago, countdown } from "../workbench/format.js";
 import { Alerts } from "./alerts.tsx";
 import { AnswerCard, DecidedAnswer } from "./answer_card.tsx";
 import { useButtonsInSight } from "./buttons_in_sight.ts";
+import { isObjection } from "./call_list.tsx";
 import { Tested } from "./case_test.tsx";
 import { Barred, Link } from "./controls.tsx";
 import { Answer, Approve, Buttons, type Deciding, isDecided, Limit, mayProposeAgain, mayVote } from "./deciding.tsx";
 import { ProposeAgain, Reject, summaryOf, useDeciding, Why, Withdraw } from "./deciding.tsx";
 import { Terms } from "./evidence.tsx";
-import { Action, Advice, Change, Checks, Facts, Letter, Lost, Notes } from "./facts.tsx";
+import { Action, Advice, Change, Checks, Facts, Goal, Letter, Lost, Notes } from "./facts.tsx";
 import { Objective, outcomeOf, Scores, Since, Vote, Votes, Waits } from "./facts.tsx";
 import { useSeen } from "./hooks.ts";
 import { Host } from "./host.ts";
@@ -80,6 +81,7 @@ function Whole({ card, acts, deciding, open }: FormProps) {
         {card.renewable && " · expired"}
         {open && [" · ", <Link act={open}>Review</Link>]}
       </p>
+      <Goal card={card} />
       {!card.live && <Action card={card} />}
       <Alerts card={card} />
       <div class="under">
@@ -120,6 +122,7 @@ function Compact({ card, acts, deciding, open }: FormProps) {
       <div class={leadsOn ? "compact leads-on" : "compact"}>
         <div class="what">
           <h3>{card.heading}</h3>
+          <Goal card={card} />
           <Action card={card} />
           <p class="dim">
             <Letter card={card} /> {card.by}
@@ -194,6 +197,23 @@ function Unjudged({ card: { state, ballots, decided_by: by, why } }: { card: Car
   );
 }
 
+/** Why a proposal has failed, in its voters' words. */
+function Objections({ card: { state, ballots, no_revision: noRevision } }: { card: CardData }) {
+  if (state !== "REJECTED") return null;
+  const objections = ballots.filter((ballot) => isObjection(ballot) && ballot.reason);
+  const isSentBack = ballots.some(({ choice }) => choice === "request_changes");
+  return (
+    <>
+      {objections.map(({ voter, reason }) => (
+        <span class="dim sides" key={voter}>
+          {voter}: <q dir="auto">{reason}</q>
+        </span>
+      ))}
+      {isSentBack && noRevision && <span class="warn sides">{noRevision}</span>}
+    </>
+  );
+}
+
 /** A decided proposal is folded to its outcome, its proposer and its votes. */
 function Decided({ card, acts, deciding, open }: FormProps) {
   const [opened, setOpened] = useState(false);
@@ -208,6 +228,7 @@ function Decided({ card, acts, deciding, open }: FormProps) {
         {card.alerts.map(({ kind, headline }) => kind === "worse" && <b class="bad sides">{headline}</b>)}
         <Sides card={card} />
         <Unjudged card={card} />
+        {!opened && <Objections card={card} />}
         <Answer card={card} deciding={deciding} />
       </summary>
       <p class="dim">

@@ -130,11 +130,12 @@ export function ToolCalls({ card, calls, acts }: Props) {
   const total = decisionsIn([card]);
   const isOfItems = calls.rows.some((row) => row.item || row.is_repeat);
   hasTicks.current ||= isOfItems && total > 1;
-  const list = useCallList(isOfItems ? [] : calls.rows);
+  const list = useCallList(isOfItems ? [] : calls.rows, Boolean(frame.current?.matches(":hover, :focus-within")));
   const found = calls.rows.filter((row) => matches(row, filter) || marks.edited.has(row));
   const rows = isOfItems ? found.filter((row, k) => showsAll || k < FIRST_ROWS || marks.edited.has(row)) : list.rows;
   const isList = list.rows.length > 1;
-  const hasPicker = isList && hasTexts(rows);
+  const [readsAll, setReadsAll] = useState(false);
+  const hasPicker = isList && hasTexts(rows) && !readsAll;
   const isCallInSight = useCallInSight(frame, isList ? undefined : rows[0]?.id);
   const isOpen = !isDecided(card);
   const isAllowed = (row: ToolCallRow) => card.live && isOpen && !row.barred;
@@ -225,6 +226,8 @@ export function ToolCalls({ card, calls, acts }: Props) {
           chosen={chosen}
           ticked={ticks}
           unfolded={marks.unfolded}
+          isUnopened={(row) => hasPicker && !list.wasPicked(row)}
+          onRead={() => isForAll && setReadsAll(true)}
           offersDone={allowed.some((row) => row.is_repeat)}
           acts={acts}
           reminder={ticks || (!isCallInSight && !isList && !list.alone) ? reminderOf(calls.tool, chosen) : ""}
