@@ -12,7 +12,7 @@ from pathlib import Path
 from hexdag_lab.agents import Agent
 from hexdag_lab.agents.assistants.command.agent import CommandAgent
 from hexdag_lab.agents.assistants.command.programs import PROGRAMS
-from hexdag_lab.agents.models.config import Endpoint, NoAnswer
+from hexdag_lab.agents.models.config import NoAnswer
 from hexdag_lab.core.studies.reviewers import RULES
 from hexdag_lab.lab.file_support import built_in_agent, built_in_names
 from hexdag_lab.support.judge_registry import JUDGE_AGENTS
@@ -141,17 +141,7 @@ def _model(text: str, options: argparse.Namespace, taken: list[str], *, votes: b
         agent.mind.endpoints[0].secret()
     except NoAnswer as error:
         raise ValueError(str(error)) from None
-    if options.cost is not None:
-        _warn_if_unpriced(agent.mind.endpoints[0])
     return agent
-
-
-def _warn_if_unpriced(endpoint: Endpoint) -> None:
-    """Warn now, because the leader's own warning goes to a log that nobody reads before the morning."""
-    from hexdag_lab.agents.models.requests import has_public_price
-
-    if not has_public_price(endpoint):
-        print(f"hexdag-lab: the price of {endpoint.name} is unknown, so --cost may not limit it", file=sys.stderr)
 
 
 def _free_name(text: str, taken: list[str]) -> str:

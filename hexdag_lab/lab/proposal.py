@@ -294,8 +294,8 @@ class ProposalHandle(ProposalView):
 
         Args:
             cases: How many done cases to draw at random, besides all rated ones.
-            budget: The most that it may cost, in dollars, on top of the queue's budget. If `by` can raise that budget
-                without a vote, this may be more than it leaves for tests.
+            budget: The most that it may cost, in dollars. If `by` can raise the queue's budget without a vote, this
+                money comes on top of it. Otherwise, tests may use half of what is left of that budget.
             by: The queue's owner, or a person whose vote would be enough. Defaults to the lab's owner.
             via: Where the request was made, for the audit.
             seen: The `effect_digest` that the person saw. If the proposal has changed since, nothing runs.

@@ -81,7 +81,7 @@ def wait(
         timeout: After so many seconds, a `TimeoutError` says whose votes are missing.
         awaited_people: Names those people. It returns "" while the run can still move on without them.
         proposal: The id of the proposal whose missing votes to name; "" for all open proposals.
-        mentions_rejections: Whether to print why the wait goes on after somebody has rejected a proposal.
+        mentions_rejections: Whether to print why the wait goes on after a proposal's rejection or a watcher's failure.
     """
     hasten_plan(feed.state.run)
     future = feed.until(condition)
@@ -98,6 +98,7 @@ def wait(
                 raise TimeoutError("; ".join(parts))
             if mentions_rejections:
                 votes.mention_rejections()
+                votes.mention_failed_holds()
             state = feed.state
             if is_in_cell and (people := awaited_people(state)):
                 if is_enough(state):
@@ -120,7 +121,15 @@ class _MissingVotes:
         texts = [describe_wait(state, proposal) for proposal in self._proposals(state)]
         if not self._only:
             texts += [f"{name} {why(state, name)}" for name in awaited_servers(state).values()]
+        texts += map(_describe_failed_hold, self._failed_holds(state))
         return [text for text in texts if text][:MAX_PROPOSALS_NAMED]
+
+    def mention_failed_holds(self) -> None:
+        """Explain once why the wait goes on after a watcher has failed. The program has not asked for that question."""
+        for question in self._failed_holds(self._feed.state):
+            if question.id not in self._mentioned:
+                self._mentioned.add(question.id)
+                print(_describe_failed_hold(question), file=sys.stderr)
 
     def mention_rejections(self) -> None:
         """Explain once why the wait goes on after a rejection, which a program may expect to end it."""
@@ -132,6 +141,15 @@ class _MissingVotes:
 
     def _proposals(self, state: RunState) -> list[Proposal]:
         return [proposal for proposal in state.open_proposals() if self._only in ("", proposal.id)]
+
+    def _failed_holds(self, state: RunState) -> list[Question]:
+        return [] if self._only else [question for question in state.open_questions() if question.ask.watcher]
+
+
+def _describe_failed_hold(question: Question) -> str:
+    options = " or ".join(map(repr, question.ask.options))
+    ways = f"on the Decide page, in lab.inbox(), or with: hexdag-lab answer {question.id} OPTION"
+    return f"{question.ask.text} Answer {options} {ways}"
 
 
 def await_previews(feed: Feed, names: Iterable[str] | None = None) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Callable
 from dataclasses import replace
 from fractions import Fraction
@@ -13,6 +14,7 @@ from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.proposals.holding import ASK_AGAIN, CANCEL, GO_ON
 from hexdag_lab.core.machine.state import AgentHold, RunState
 from hexdag_lab.core.proposals.steer import End, Move
 from hexdag_lab.core.runs.attempt import Task
@@ -224,6 +226,11 @@ class Actors:
         value = self._asking.choice(('"yes"', '"yes"', '"no"', '"perhaps"', "3"))
         self.home.ask(lambda: ms.AnswerQuestion(self.home.now, question, by, value, "notebook"))
 
+    def _decide_hold(self, question: str) -> None:
+        """Say as the owner what becomes of the nodes that a failed agent holds."""
+        (option,) = self._holding.choices((ASK_AGAIN, GO_ON, CANCEL), (10, 10, 1))
+        self.home.ask(lambda: ms.AnswerQuestion(self.home.now, question, crowd.OWNER, json.dumps(option), "notebook"))
+
     def asked(self, proposal: str, agent: str) -> None:
         """Ask an agent for its vote: it votes, fails, or does not answer."""
         kind = self._rng.random()
@@ -262,6 +269,8 @@ class Actors:
         for question in state.open_questions():
             if question.number not in self._asked:
                 self._asked.add(question.number)
+                if question.ask.watcher:
+                    self.home.later(self._holding.uniform(0.5, 90), partial(self._decide_hold, question.id))
                 for person in self._asking.choices((crowd.OWNER, "dan", "zoe", "fay"), (4, 3, 1, 1), k=2):
                     self.home.later(self._asking.uniform(0.5, 90), partial(self._answer, question.id, person))
         for agent, upto in state.hooks.items():

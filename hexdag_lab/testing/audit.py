@@ -62,6 +62,8 @@ def broken_holds(events: Iterable[ev.AnyEvent]) -> Iterator[str]:
                 holds[event.agent, event.event] = event.node
             case ev.HoldAnswered() if event.proposal in delayed:
                 holds.pop((event.agent, event.event), None)
+            case ev.HoldRenewed() if (event.agent, event.event) in holds:
+                holds[event.agent, event.seq] = holds.pop((event.agent, event.event))
             case ev.HoldEnded():
                 holds.pop((event.agent, event.event), None)
             case ev.RunFinished() | ev.RunEnding():

@@ -15,7 +15,7 @@ from itertools import count
 from hexdag_lab.core.base.safe_text import safe
 from hexdag_lab.core.machine.messages import CallsReported, Closing
 from hexdag_lab.core.runs.attempt import Task
-from hexdag_lab.core.runs.model_calls import CallReport, CallSettings, Grants, advise_price, explain_uncounted
+from hexdag_lab.core.runs.model_calls import CallReport, CallSettings, Grants, explain_uncounted
 from hexdag_lab.core.runs.surroundings import RunNotice
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.model_calls import tap
@@ -81,12 +81,6 @@ class _Link:
         if task.confined is None:
             self._send(Note(time.time(), task.node, task.fence, safe(text), attempt=task.attempt, call=call))
 
-    def warn_of_price(self, model: str) -> None:
-        if self._task.confined is None:  # the terms of a study say it
-            text = f"the price of {model} is unknown, so the budget does not limit its calls"
-            fix = f"set dollars for a million tokens, in and out, with {advise_price(model)}"
-            self._send(RunNotice(f"price of {model}", safe(f"{text}; {fix}")))
-
     def warn_of_uncounted(self, endpoint: str) -> None:
         self._send(RunNotice(f"uncounted {endpoint}", safe(explain_uncounted(endpoint))))
 
@@ -103,7 +97,6 @@ def calls_of(task: Task, send: SendMessage, services: WorkerServices, *, is_priv
         link.fetch,
         link.complain,
         link.show,
-        link.warn_of_price,
         link.warn_of_uncounted,
         wait_in_place,
     )

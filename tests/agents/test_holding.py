@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+from functools import partial
 from typing import Any
 
 import pytest
@@ -62,23 +63,33 @@ def test_a_new_leader_goes_on_holding(tmp_path: Any) -> None:
 
 
 @pytest.mark.parametrize("trouble", ["raises", "hangs"])
-def test_the_run_goes_on_without_an_agent_that_holds_and_then_dies(trouble: str) -> None:
-    released = threading.Event()
+def test_the_owner_is_asked_if_an_agent_holds_and_then_dies_and_can_ask_it_again(trouble: str) -> None:
+    released, is_mended = threading.Event(), threading.Event()
 
-    def dies(event: Any, context: Any) -> None:
+    def dies(event: Any, context: Any) -> Any:
+        if is_mended.is_set():
+            return adds_deeper(event, context)
         if event.kind == "NodeSucceeded" and event.node == "research":
             if trouble == "hangs":
                 released.wait()
             raise SystemError("it is gone")
+        return None
 
     with hx.Lab(pool="inline", store="memory://") as lab:
-        lab.add_agent(hx.Agent("scout", on_event=dies, holds="NodeSucceeded:research", seconds=0.5))
+        scout = partial(hx.Agent, "scout", on_event=dies, holds="NodeSucceeded:research")
+        lab.add_agent(scout(seconds=0.5))
         run = lab.start(DAG)
         try:
-            assert run.wait(60)["report"] == []
+            (question,) = run.wait_for_inbox(20)
         finally:
             released.set()
-        assert [event.kind for event in run.events() if event.kind.startswith("Hold")] == ["HoldBegan", "HoldEnded"]
+        with pytest.raises(TimeoutError, match=f"scout could not check research.*hexdag-lab answer {question.id}"):
+            run.wait(0)
+        is_mended.set()
+        lab.add_agent(scout(seconds=60))
+        (proposal,) = run.wait_for_inbox(20)
+        proposal.vote(lab.owner, "approve")
+        assert run.wait(20)["report"] == ["deep"]
 
 
 @NEEDS_MODELS

@@ -91,8 +91,7 @@ def test_a_call_that_a_node_reports_itself_is_charged_once(inline_lab, model):
 
 def test_an_unknown_price_shows_with_the_line_that_sets_it(model):
     with hx.Lab(pool="inline", store="memory://") as lab:
-        with pytest.warns(UserWarning, match="the budget does not limit its calls"):
-            run = finish(lab, model, plan, budget=1)
+        run = finish(lab, model, plan, budget=1)
         assert (run.calls[0].cost, run.spent, run.calls.totals.money) == (None, 0, "price unknown")
         assert "hx.Lab(models=hx.Models(prices={'metered': (0.1, 0.4)}))" in repr(run.calls)
 

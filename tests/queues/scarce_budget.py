@@ -6,7 +6,8 @@ import hexdag_lab as hx
 from tests.model_calls.billing import PRICE
 from tests.queues.past_cases import open_desk
 
-SCARCE = 22 * PRICE  # a call reserves ten times its price
+FOR_TESTS = 22 * PRICE  # a call reserves ten times its price
+SCARCE = 24 * PRICE + 2 * FOR_TESTS  # twelve cases have made two calls each
 
 
 def poor_desk(lab, model, book, **options):

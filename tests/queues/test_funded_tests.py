@@ -15,7 +15,7 @@ from tests.model_calls.billing import PRICE
 from tests.model_calls.budgets import next_day  # noqa: F401
 from tests.queues.past_cases import book, hold, model, open_desk, propose, run_test, solver, summary  # noqa: F401
 from tests.queues.past_cases import lab_options as lab_options
-from tests.queues.scarce_budget import SCARCE, poor_desk
+from tests.queues.scarce_budget import FOR_TESTS, SCARCE, poor_desk
 from tests.queues.walking import ME, PATIENCE
 
 pytestmark = pytest.mark.usefixtures("next_day")
@@ -53,10 +53,10 @@ def test_a_person_who_needs_a_vote_to_raise_the_budget_cannot_fund_a_test(lab, m
     lab.add_agent(hx.HumanAgent("lee"))
     desk = poor_desk(lab, model, book, policy=hx.HumanApproval())
     proposal = propose(desk, solver("strict"))
-    with pytest.warns(UserWarning, match=r"raise_budget\(cost=2\)"):
+    with pytest.warns(UserWarning, match=r"raise_budget\(cost=4\)"):
         assert run_test(desk, proposal, budget=5).not_checked
-    assert desk.state.case_tests.paid <= SCARCE
-    desk.raise_budget(cost=2).vote("lee", "approve")
+    assert 0 < desk.state.paid_of_budget - desk.spent <= FOR_TESTS
+    desk.raise_budget(cost=4).vote("lee", "approve")
     desk.feed.wait(lambda state: state.budget.cost > SCARCE, PATIENCE)
     assert not run_test(desk, proposal).not_checked
 

@@ -212,7 +212,7 @@ def test_a_crash_counts_against_the_proposal(lab, model, book):
 
 @pytest.mark.usefixtures("next_day")
 @pytest.mark.filterwarnings("ignore:This test can spend")
-def test_a_test_stops_at_its_limit_and_takes_none_of_the_days_money(lab, model, book):
+def test_a_funded_test_stops_at_its_limit_and_takes_none_of_the_days_money(lab, model, book):
     desk = open_desk(lab, model, book, budget=hx.Budget(cost=0.15, per="day"))
     proposal = propose(desk, solver("polite"))
     result = run_test(desk, proposal, budget=0.1)

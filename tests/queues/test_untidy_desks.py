@@ -184,7 +184,7 @@ def test_the_offer_says_that_a_test_is_paid_on_top_of_a_budget(lab, budget):
     desk = open_desk(lab, budget=budget)
     proposal = desk.set_params("solve", {"most": 100}, by=ME)
     for text in (proposal.estimate_test().text, report_of(desk, proposal)["about"]):
-        assert ("on top of the queue's budget" in text) == (budget is not None)
+        assert ("half of what is left of the queue's budget" in text) == (budget is not None)
 
 
 def test_the_offer_for_a_revision_counts_the_cases_that_were_broken(lab):

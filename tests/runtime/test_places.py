@@ -160,15 +160,3 @@ def test_the_holds_of_24_agents_wait_until_each_has_been_called(released: thread
         released.set()
         assert run.wait(3 * PATIENCE)["report"] == 24
         assert agents_in(run, "HoldsResumed") >= waiting
-
-
-@pytest.mark.filterwarnings("ignore:.*failed to propose")
-def test_waiting_warns_of_a_hold_that_has_run_out(released: threading.Event) -> None:
-    def watch(event: Any, context: Any) -> None:
-        if event.kind == "NodeSucceeded" and event.node == "alert":
-            released.wait(PATIENCE)
-
-    with new_lab("solo") as lab:
-        lab.add_agent(hx.Agent("scout", on_event=watch, holds=True, seconds=0.5))
-        with pytest.warns(UserWarning, match="the hold of scout after alert ran out"):
-            assert lab.start(hx.Dag.of(alert, report)).wait(PATIENCE)["report"] == 0

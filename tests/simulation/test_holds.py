@@ -28,9 +28,10 @@ def test_no_held_node_is_submitted_and_every_hold_ends(seed: int) -> None:
 
 @pytest.mark.slow
 def test_holds_end_in_each_way() -> None:
-    events = (loads(row) for seed in range(40) for row in outcome(seed).journal)
+    events = [loads(row) for seed in range(40) for row in outcome(seed).journal]
     reasons = Counter(event.why.split()[-1] for event in events if event.kind == "HoldEnded")
-    assert {"nothing", "failed", "s", "called", "APPLIED", "REJECTED"} <= set(reasons)
+    assert {"nothing", "failed", "unchecked", "APPLIED", "REJECTED"} <= set(reasons)
+    assert any(event.kind == "HoldRenewed" for event in events)
 
 
 @pytest.mark.parametrize(

@@ -269,8 +269,7 @@ def test_the_header_says_that_a_limit_does_not_hold_without_a_price(lab, url):
     def ask(url):
         httpx.post(f"{url}/chat/completions", json={"model": "unheard-of", "messages": []})
 
-    with pytest.warns(UserWarning, match="the budget does not limit its calls"):
-        run = finished(lab, url, ask, budget=1)
+    run = finished(lab, url, ask, budget=1)
     assert model.money_line(run.state).endswith("price unknown, so not limited to $1.00")
 
 

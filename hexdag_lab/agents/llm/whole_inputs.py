@@ -31,49 +31,37 @@ class WholeInputs:
 
     Args:
         values: The values.
-        reader: Who gets them as the inputs of a node. Tables and arrays that it cannot read are sent as they print.
-            Only a reader gets pictures as images.
-
-    Attributes:
-        abridged: A sentence for each of those.
+        reader: Who gets them as the inputs of a node. Only a reader gets pictures as images.
 
     Raises:
-        ContextFull: If a value is too large for any model.
+        ContextFull: If a value is too large for any model, or a table or an array for the reader.
     """
 
     def __init__(self, values: Mapping[str, Any], *, reader: Mind | None = None) -> None:
         self._values = dict(sorted(values.items()))
         self._texts: dict[str, WholeText] = {}
         self._has_reader = reader is not None
-        self.abridged: list[str] = []
         for name, value in self._values.items():
             try:
                 self._texts[name] = _written(name, value, with_pictures=self._has_reader)
             except ContextFull as error:
-                if reader is None or not _has_shape(value):
-                    raise ContextFull(error.outcome, f"{error}{self._advice_on_tables()}") from None
-                self._abridge(name, "pass on less, through a node that shortens it")
+                raise ContextFull(error.outcome, f"{error}{self._advice_on_tables()}") from None
         if reader is not None and self._size() > MAX_UNASKED:
-            self._fit(reader)
+            self._check_tables(reader)
 
     def _size(self) -> int:
         return sum(len(whole.text) for whole in self._texts.values())
 
-    def _fit(self, reader: Mind) -> None:
-        """Abridge the longest tables until the rest fits. A text has no summary, so the server decides on it."""
+    def _check_tables(self, reader: Mind) -> None:
+        """Refuse tables that the reader has no room for. On a long text, the server decides."""
         windows = [context_window(each.url or each.host, each.name) for each in reader.endpoints]
-        room = max(MAX_UNASKED, CHARACTERS_PER_TOKEN * max(reader.context_tokens, *windows))
+        room = CHARACTERS_PER_TOKEN * max(reader.context_tokens, *windows)
+        if self._size() <= room or not any(map(_has_shape, self._values.values())):
+            return
         needed = self._size() // CHARACTERS_PER_TOKEN + 1
+        problem = f"the prompt has no room for {self._long_ones()}"
         fix = f"pass on less, or set the agent's context_tokens={needed} if its model reads that much"
-        for name in sorted(self._texts, key=lambda name: -len(self._texts[name].text)):
-            if self._size() > room and _has_shape(self._values[name]):
-                self._abridge(name, fix)
-
-    def _abridge(self, name: str, fix: str) -> None:
-        value = self._values[name]
-        self._texts[name] = WholeText(f"Only a part of it is shown. Its shape is {value.shape}.\n{value}")
-        problem = f"{name} is too large for a prompt, so the model sees it only as it prints"
-        self.abridged.append(f"{problem}; {fix}{self._advice_on_tables()}")
+        raise ContextFull(CallOutcome.REFUSED, f"{problem}; {fix}{_LET_IT_COMPUTE}")
 
     def _advice_on_tables(self) -> str:
         has_table = self._has_reader and any(map(_has_shape, leaves_of(self._values)))
@@ -146,7 +134,7 @@ class WholeInputs:
 
 
 def _has_shape(value: Any) -> bool:
-    """Whether `value` is a table or an array. Those print their corners, which say what they are."""
+    """Whether `value` is a table or an array."""
     return isinstance(getattr(value, "shape", None), tuple)
 
 

@@ -25,6 +25,7 @@ from http import HTTPStatus
 from json import dumps
 from ssl import SSLContext
 from typing import Any
+from urllib.parse import urlsplit
 
 import httpx2
 from openai import AsyncOpenAI, DefaultAsyncHttpxClient
@@ -42,7 +43,7 @@ from hexdag_lab.agents.prompts.context import tokens_of
 from hexdag_lab.core.base.errors import HexdagError, SchemaError
 from hexdag_lab.core.base.wording import counted
 from hexdag_lab.core.runs.agent_calls import Call, CallOutcome
-from hexdag_lab.core.runs.model_calls import DEFAULT_MODELS, AgentLimits, CallIntent, Leeway
+from hexdag_lab.core.runs.model_calls import DEFAULT_MODELS, AgentLimits, CallIntent, Leeway, assumed_price
 from hexdag_lab.model_calls import tap
 from hexdag_lab.model_calls.failures import has_provider_failed
 from hexdag_lab.model_calls.formats.format import ModelAnswer, TokenUsage
@@ -517,12 +518,20 @@ class LimitedModel(WrapperModel):
             self._book(tokens, self._price(tokens) if cost is None else cost)
 
     def _book(self, tokens: tuple[int, int], cost: Fraction | None) -> None:
-        """Book an answer's tokens and cost, and warn if it has no price, which only an answer tells of a deployment."""
+        """Book an answer's tokens and cost. `cost` is None if the model's price is unknown."""
+        if cost is None and (cost := self._assumed_price(tokens)):
+            self._attempt.is_estimate = True
         self._attempt.book(tokens, cost or Fraction(0))
         self._attempt.is_priced = cost is not None
-        if cost is None and any(tokens) and self._mind.cost is not None and self._mind.rehearse is None:
-            name = self._endpoint.name
-            _log_once(f"the price of {name} is unknown, so cost= does not limit it; add price=(in, out) or tokens=")
+
+    def _assumed_price(self, tokens: tuple[int, int]) -> Fraction | None:
+        """What a limit in money counts for the tokens of a model without a price; None if nothing."""
+        has_limit = self._mind.cost is not None or self._attempt.question.spending().budget is not None
+        if not has_limit or self._mind.rehearse is not None:
+            return None
+        # A provider's name does not tell its address, which a variable such as OPENAI_BASE_URL may have set.
+        address = self._endpoint.url or self.wrapped.base_url or ""
+        return assumed_price(urlsplit(address).netloc, *tokens)
 
     async def _reserve(self, prompt: int, prompt_bytes: int) -> None:
         """Reserve a request, with a short answer if a long one does not fit. A token has at least one byte."""
@@ -530,6 +539,8 @@ class LimitedModel(WrapperModel):
         priced = int(prompt_bytes * CACHE_WRITE) if self._cached else prompt_bytes
         for length in attempt.room.lengths(attempt.last_answer or attempt.question.spending().last_answer):
             price = self._price((priced, length.tokens))
+            if price is None:
+                price = self._assumed_price((priced, length.tokens))
             if price is None and self._endpoint.url is not None:  # it may be free, so an empty budget does not stop it
                 price = Fraction(0)
             attempt.leeway = length.leeway
@@ -625,11 +636,6 @@ class LimitedModel(WrapperModel):
 @cache
 def _log_once(warning: str) -> None:
     _log.warning("%s", warning)
-
-
-def has_public_price(endpoint: Endpoint) -> bool:
-    """Return whether a model's price is publicly known, without asking the model."""
-    return _public_price(endpoint, TokenUsage()) is not None
 
 
 def _public_price(endpoint: Endpoint, usage: TokenUsage) -> Fraction | None:

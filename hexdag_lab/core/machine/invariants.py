@@ -168,7 +168,7 @@ def _holds(state: RunState) -> Iterator[str]:
     for hold in state.holds:
         if state.resting or hold.agent not in state.seats or (hold.node and hold.node not in state.nodes):
             yield f"{hold.agent} holds the nodes below {hold.node}, but one of them is gone, or the run rests"
-        if state.has_seen(hold) and not state.is_under_review(hold):
+        if state.has_seen(hold) and not (hold.question or state.is_under_review(hold)):
             yield f"{hold.agent} holds the nodes below {hold.node}, but nothing is left to wait for"
     for seat in holders(state):
         submitted = (name for name, rec in state.nodes.items() if rec.submitted)

@@ -32,6 +32,7 @@ from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.core.votes.policies import for_answers
 from hexdag_lab.core.votes.policies.for_notes import policy_for_note
 from hexdag_lab.core.votes.policies.people import deadline_of, opinion_of
+from hexdag_lab.core.votes.policies.presets import policy_for_waiting_run
 from hexdag_lab.core.votes.policies.presets import solo as _solo
 from hexdag_lab.core.votes.policies.tool_vote import ToolVote
 from hexdag_lab.core.votes.policy import Both, Electorate, Policy, Verdict
@@ -100,6 +101,7 @@ class AgentHold(NamedTuple):
 
     event      the seq of the event or turn to answer;  proposals  those that it has made in answer
     since      unix seconds from which its `seconds` count;  is_paused  they do not, while the agent waits to be called
+    question   if the agent has failed, the id of the question whether the nodes go on
     """
 
     agent: str
@@ -109,6 +111,7 @@ class AgentHold(NamedTuple):
     seconds: float
     proposals: tuple[str, ...] = ()
     is_paused: bool = False
+    question: str = ""
 
 
 class Ending(NamedTuple):
@@ -118,6 +121,7 @@ class Ending(NamedTuple):
     by: str
 
 
+_PLANNING = ("plan", "message")  #: the turns in which an agent plans what a person has asked for
 _EMPTY = Dag.of()
 _NO_RANKS = ranked(_EMPTY)
 
@@ -320,8 +324,25 @@ class RunState(NamedTuple):
             return policy_for_note(self.policy, voters, self.readers_of_note(proposal))
         if self.earlier_rules:  # a queue's policies or catalog were replaced, perhaps after this vote had opened
             return self._policy_after_new_rules(proposal)
+        if voters is not None and self._needs_decision_on(proposal):
+            return policy_for_waiting_run(self.policy, proposal.cast(), voters)
         is_tool_call = proposal.call is not None  # calls have a policy of their own, which `vote_on` looks up
         return self.tools.vote_on(proposal) if is_tool_call else self.policy
+
+    def _needs_decision_on(self, proposal: Proposal) -> bool:
+        """Whether an open proposal holds nodes, or is a plan, or a revision or an edit of one."""
+        if proposal.terminal or not proposal.changes_graph:
+            return False
+        if any(proposal.id in hold.proposals and self.nodes_held_by(hold) for hold in self.holds):
+            return True
+        while earlier_id := proposal.in_reply_to or proposal.edits:
+            proposal = self.proposals[earlier_id]
+        return any(turn.proposed == proposal.id and turn.occasion in _PLANNING for turn in self.discussion.turns)
+
+    def nodes_held_by(self, hold: AgentHold) -> list[str]:
+        """The nodes that a hold covers, and that have yet to run. Clean-up is left out: it must not wait for days."""
+        names = self.dag.below(hold.node) if hold.node in self.dag else frozenset()
+        return [name for name in names if self.nodes[name].state not in SETTLED and name not in self.cleanups]
 
     def readers_of_note(self, proposal: Proposal) -> list[Seat]:
         """Return the agents whose notes a proposal adds to or removes. They have no vote on what they are told."""
@@ -375,7 +396,7 @@ class RunState(NamedTuple):
 
     def _asked(self) -> _OpenQuestions:
         nodes = self.nodes if self.waiters else None
-        return _open_questions(self.questions, self.steps.waits, self.open, self.waiters, nodes)
+        return _open_questions(self.questions, self.steps.waits, self.open, self.waiters, nodes, self.holds)
 
     def is_suspended(self, proposal: Proposal) -> bool:
         """Whether no vote decides a proposal, because a person's edit of it is open, or is about to supersede it."""
@@ -404,11 +425,17 @@ class RunState(NamedTuple):
             return self.discussion.open_turn(hold.event, hold.agent) is None
         return self.hooks.get(hold.agent, 0) >= hold.event
 
+    def is_reading(self, hold: AgentHold) -> bool:
+        """Whether the agent of a hold is still expected to return from its event."""
+        return not (hold.question or self.has_seen(hold))
+
     def due_of(self, hold: AgentHold) -> float | None:
-        """When a hold ends without an answer, in unix seconds; None while it is paused, or waits for a decision."""
+        """When the agent's time for a hold is up, in unix seconds; None while it is paused, or waits for a decision."""
         if not hold.node:  # its turn ends when the planner's time is up
             return None
-        return None if hold.is_paused or self.is_under_review(hold) else hold.since + hold.seconds
+        if hold.is_paused or hold.question or self.is_under_review(hold):
+            return None
+        return hold.since + hold.seconds
 
     def version_of(self, digest: bytes) -> Version | None:
         """The latest version with this content."""
@@ -488,10 +515,18 @@ class RunState(NamedTuple):
 
     @property
     def paid_of_budget(self) -> Fraction:
-        """What counts against `budget.cost`: all that it was charged, or today's part under a daily budget."""
-        if self.day is None:
-            return self.paid
-        return max(Fraction(0), self.paid - self.day.paid_before)  # a call that seemed lost may give money back
+        """What counts against `budget.cost`: all that it and its tests were charged, or today's part of that."""
+        paid = self.paid
+        if self.day is not None:
+            paid = max(Fraction(0), paid - self.day.paid_before)  # a call that seemed lost may give money back
+        return paid + self.tests_of_budget if self.case_tests.of_budget else paid
+
+    @property
+    def tests_of_budget(self) -> Fraction:
+        """What a queue's tests have taken from its budget; under a daily budget, today."""
+        if self.day is not None and self.day.ends_at != self.case_tests.day_ends_at:
+            return Fraction(0)
+        return self.case_tests.of_budget
 
     def spending(self, agent: str) -> Spending:
         """What an agent's calls of models have taken, and what the budget has left."""
@@ -528,9 +563,11 @@ def _open_questions(
     votes: tuple[str, ...],
     waiters: FrozenDict[tuple[str, ...]],
     nodes: LayeredMap[NodeRecord] | None,
+    holds: tuple[AgentHold, ...],
 ) -> _OpenQuestions:
-    """The unanswered questions that a step or a suspended node waits for, oldest first, and their deadlines."""
+    """The unanswered questions that a step, a suspended node or a hold waits for, oldest first, and their deadlines."""
     ids = set(waits.values()).difference(votes)
+    ids.update(hold.question for hold in holds if hold.question)
     for id_, names in waiters.items():
         assert nodes is not None
         records = filter(None, map(nodes.get, names))

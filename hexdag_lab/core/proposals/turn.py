@@ -83,7 +83,6 @@ class Discussion(NamedTuple):
     """A run's goal, its turns in order, and the agents that have failed.
 
     woken_at  the latest version at which the run rested when a turn began
-    lapsed_holds  (node, agent) of the holds that have run out, until the agent is added again
     reasons   proposal -> the ballots in which people have given a reason, also those that no longer count
     """
 
@@ -91,7 +90,6 @@ class Discussion(NamedTuple):
     turns: tuple[AgentTurn, ...] = ()
     failures: FrozenDict[AgentFailure] = FrozenDict()
     woken_at: int = 0
-    lapsed_holds: frozenset[tuple[str, str]] = frozenset()
     reasons: FrozenDict[tuple[Ballot, ...]] = FrozenDict()
     done_when: DoneWhen | None = None
     checks: tuple[tuple[int, GoalCheck], ...] = ()  # its answers, each after its position in the journal

@@ -9,7 +9,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import field, replace
 from fractions import Fraction
+from ipaddress import ip_address
 from typing import Any, Literal, NamedTuple
+from urllib.parse import urlsplit
 
 from hexdag_lab.core.base.codec import record
 from hexdag_lab.core.base.errors import SchemaError
@@ -30,6 +32,8 @@ from .value import ValueRef
 
 FREE = Fraction(0)
 MILLION = 10**6  #: tokens that a rate is for
+ASSUMED_RATES = (15, 75)  #: dollars for a million tokens, in and out, at which a budget counts a model without a price
+_PRIVATE_DOMAINS = (".localhost", ".local", ".internal", ".lan", ".home.arpa", ".svc")
 AGAIN = " again"  #: ends the name of a study's fit that gets the recorded answers of the fit with the rest of that name
 MAX_ROUTE_OPTIONS = 200  #: an option such as `user` may differ in every call
 
@@ -113,6 +117,25 @@ def _check_prices(given: object) -> FrozenDict[tuple[Fraction, Fraction]]:
 
 
 DEFAULT_MODELS = Models()
+
+
+def assumed_price(host: str, tokens_in: int, tokens_out: int) -> Fraction | None:
+    """Return the most that some tokens are assumed to cost; None at a private host, which is taken for free."""
+    if is_private_host(host):
+        return None
+    return Fraction(tokens_in * ASSUMED_RATES[0] + tokens_out * ASSUMED_RATES[1], MILLION)
+
+
+def is_private_host(host: str) -> bool:
+    """Whether a host, which may have a port, is this machine or in a private network. No name is looked up."""
+    try:
+        name = urlsplit(f"//{host}").hostname or ""
+    except ValueError:  # a worker can report anything
+        return False
+    try:
+        return not ip_address(name).is_global
+    except ValueError:
+        return "." not in name or name.endswith(_PRIVATE_DOMAINS)
 
 
 def advise_price(model: str) -> str:
@@ -233,7 +256,7 @@ class CallReceipt:
         served_model: The model that the response names, if that is another.
         input_tokens: As the server has counted them; None if it has not. So is `output_tokens`.
         price: What its answer has cost when it was sent, also if it is `replayed`; None if the price is unknown.
-        is_estimate: Whether `price` is an upper bound, because the answer was lost or had no usage.
+        is_estimate: Whether `price` is an upper bound, as for a lost answer, or at assumed rates.
         error: Why it has no answer, in words of ours. The server's message is part of the text.
         is_cut: Whether the answer has hit its token limit.
         is_replayable: Whether the text has the whole response.

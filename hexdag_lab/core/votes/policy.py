@@ -311,6 +311,9 @@ class Deadline(Policy):
 
     seconds: float
     otherwise: Literal["reject", "approve", "accept"] = "reject"
+    # Set by the named policies: see `policy_for_waiting_run`. Those that earlier releases have stored lack it, and
+    # it is not compared, so that they are still recognised as "solo" or "pair".
+    waits_for_people: bool = field(default=False, kw_only=True, compare=False, repr=False)
 
     def __post_init__(self) -> None:
         word = plain_word(self.otherwise)

@@ -33,7 +33,7 @@ from hexdag_lab.core.dag.catalog import Catalog
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.case_tests import review as case_review
-from hexdag_lab.core.machine.events import AnyEvent, RunFinished, SeatTaken
+from hexdag_lab.core.machine.events import AnyEvent, HoldRenewed, RunFinished, SeatTaken
 from hexdag_lab.core.machine.evolve import is_hooked
 from hexdag_lab.core.machine.explain import story as story_text
 from hexdag_lab.core.machine.messages import Message
@@ -165,6 +165,7 @@ class _Answered(NamedTuple):
     """In place of an event that an agent has answered already, together with an earlier one."""
 
     seq: int
+    failure: str  #: why that call has brought no answer; empty if it has
 
 
 class AgentRunner:
@@ -463,6 +464,10 @@ class AgentRunner:
                 if isinstance(event, _Earlier):
                     seen = seen.then(await self._show_past(run, agent, own, event.seq))._replace(upto=event.seq)
                     continue
+                if isinstance(event, _Answered):  # the nodes that are held after this event were not checked either
+                    seen = seen._replace(failure=seen.failure or event.failure)
+                elif isinstance(event, HoldRenewed) and event.agent == agent:
+                    event = await _once_there(partial(asyncio.to_thread, self._event_to_repeat, run, event))
                 if self._needs_call(run, agent, own, event):
                     seen = seen.then(await self._show_news(run, agent, own, event))
                 seen = seen._replace(upto=event.seq)
@@ -476,7 +481,17 @@ class AgentRunner:
                 self._door.put(run, seen.message(agent))
         del self._queues[run, agent]
 
+    def _event_to_repeat(self, run: str, renewal: HoldRenewed) -> AnyEvent:
+        """Return the event that began a hold. It gets the seq of the renewal, by which the agent's answer is known."""
+        events = self._door.events(run)
+        event: AnyEvent = renewal
+        while isinstance(event, HoldRenewed):
+            event = events[event.event - 1]
+        return replace(event, seq=renewal.seq)
+
     def _needs_call(self, run: str, agent: str, own: AgentFunctions, event: AnyEvent | _Earlier | _Answered) -> bool:
+        if isinstance(event, HoldRenewed):
+            return event.agent == agent
         if isinstance(event, _Earlier) or not isinstance(own.on_event, watching.Watcher):
             return True
         return not isinstance(event, _Answered) and own.on_event.wants(event, agent, self._door.view(run).state)
@@ -517,7 +532,7 @@ class AgentRunner:
                 self._door.notify(run, _cut_off_notice(agent, calls, event))
                 break
             self._places.restart_holds(run, agent)
-        _mark_answered(pending, pile)
+        _mark_answered(pending, pile, seen.failure)
         return seen
 
     async def _show_past(self, run: str, agent: str, own: AgentFunctions, upto: int) -> _Seen:
@@ -526,7 +541,8 @@ class AgentRunner:
         state = self._door.view(run).state
 
         def read() -> list[AnyEvent]:
-            return [event for event in self._door.events(run)[:upto] if is_hooked(state, event)]
+            events = self._door.events(run)[:upto]
+            return [event for event in events if is_hooked(state, event) and not isinstance(event, HoldRenewed)]
 
         past = await _once_there(lambda: asyncio.to_thread(read))
         if getattr(own.on_event, "takes_past", False):
@@ -565,7 +581,7 @@ class AgentRunner:
             return _Seen(_text(error))
         except Exception as error:  # an agent's own code: its error is recorded
             overlaps = self._overlaps(run, agent, began)
-            return _Seen(_text(error), True, overlaps=overlaps, timed_out=isinstance(error, _TooSlow))
+            return _Seen(_text(error), True, overlaps=overlaps)
         if answer is None or answer.empty:
             # A plain function gets every event, so its None may only mean that it has ignored this one.
             return _Seen(answered=isinstance(own.on_event, watching.Watcher))
@@ -619,7 +635,7 @@ class AgentRunner:
 
 
 async def _call(function: Callable[..., Any], seconds: float, *arguments: Any) -> Any:
-    """Runs an agent's function, sync or async, on a thread. Raises `_TooSlow` after `seconds`."""
+    """Runs an agent's function, sync or async, on a thread. Raises `_Silent` after `seconds`."""
 
     def call() -> Any:
         try:
@@ -632,7 +648,7 @@ async def _call(function: Callable[..., Any], seconds: float, *arguments: Any) -
     try:
         await asyncio.wait([calling], timeout=seconds)
         if not calling.done():
-            raise _TooSlow(f"no answer within {seconds:g} s")
+            raise _Silent(f"no answer within {seconds:g} s")
         return calling.result()
     finally:
         calling.cancel()
@@ -645,7 +661,6 @@ class _Seen(NamedTuple):
     broke: bool = False
     upto: int = 0
     overlaps: bool = False
-    timed_out: bool = False
     answered: bool = False
 
     def then(self, later: _Seen) -> _Seen:
@@ -659,7 +674,6 @@ class _Seen(NamedTuple):
             self.failure,
             self.broke,
             overlaps=self.overlaps,
-            timed_out=self.timed_out,
             answered=self.answered,
         )
 
@@ -670,10 +684,10 @@ def _cut_off_notice(agent: str, calls: int, event: AnyEvent) -> RunNotice:
     return RunNotice(f"{agent} was cut off at {event.seq}", f"{problem}. {fix}")
 
 
-def _mark_answered(pending: deque[Any], pile: Sequence[AnyEvent]) -> None:
+def _mark_answered(pending: deque[Any], pile: Sequence[AnyEvent], failure: str) -> None:
     """The events keep their places, because an agent's progress is journaled in the order of the events."""
     answered = {event.seq for event in pile}
-    marked = [_Answered(event.seq) if event.seq in answered else event for event in pending]
+    marked = [_Answered(event.seq, failure) if event.seq in answered else event for event in pending]
     pending.clear()
     pending.extend(marked)
 
@@ -703,10 +717,6 @@ def _has_seen(state: RunState, agent: str, upto: int) -> bool:
 
 class _Silent(Exception):
     """An agent has no answer, for a reason that is not its own error."""
-
-
-class _TooSlow(_Silent):
-    """An agent did not answer in time. Its own code may raise a TimeoutError as well, and that is another matter."""
 
 
 def _text(error: Exception) -> str:

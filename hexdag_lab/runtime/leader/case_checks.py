@@ -156,7 +156,6 @@ def grading_context(state: RunState, shipping: Shipping, send: SendCommand) -> g
         fetch=lambda batch: shipping.blobs.get(batch.sha256),
         complain=partial(_log.info, "%s"),
         show=lambda call, text: None,
-        warn_of_price=partial(_log.warning, "the price of %s is unknown, so the budget does not limit a judge"),
         warn_of_uncounted=partial(_log.warning, "a test's calls of %s are not counted"),
         wait_in_place=wait_in_place,
     )

@@ -124,13 +124,14 @@ def money_today(state: RunState) -> str:
     if limit is None or state.day is None:
         return ""
     note = _for_tests(paid_for_tests(state))
+    paid_for_cases = state.paid_of_budget - state.tests_of_budget
     if not counts_dollars(state):
-        return f"{float(state.paid_of_budget):g} of {float(limit):g} spent{note}"
-    return _money_within(_with_studies(state)._replace(cost=state.paid_of_budget), dollars(limit)) + note
+        return f"{float(paid_for_cases):g} of {float(limit):g} spent{note}"
+    return _money_within(_with_studies(state)._replace(cost=paid_for_cases), dollars(limit)) + note
 
 
 def _for_tests(paid: Fraction) -> str:
-    """The tests of proposals have a budget of their own, but they are on the same bill."""
+    """The calls of tests are not among the queue's own, but they are on the same bill."""
     return f", plus {dollars(paid)} for tests" if paid else ""
 
 

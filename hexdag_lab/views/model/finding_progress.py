@@ -33,6 +33,8 @@ def describe_wait(state: RunState, node: str) -> str:
             subject = f"a call of {tool}" if tool and proposal.call else "its proposal"
             return safe_line(f"waits for {needed_for(state, proposal).words() or 'voters'} to decide on {subject}")
     if not rec.submitted and (hold := holds_by_node(state).get(node)) is not None:
+        if hold.question:
+            return safe_line(f"waits for {state.owner}, because {hold.agent} has failed")
         if state.undecided(hold):
             return safe_line(f"waits for the vote on a change that {hold.agent} has proposed")
         task = f"looks at {_title(state, hold.node)}" if hold.node else "makes a plan"

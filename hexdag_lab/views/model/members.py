@@ -56,7 +56,7 @@ def _work(state: RunState) -> dict[str, tuple[str, float | None]]:
     for agent, letters in reviews.items():
         work[agent] = f"is reviewing {_few(letters)}", None
     for hold in state.holds:
-        if hold.node and not state.has_seen(hold):
+        if hold.node and state.is_reading(hold):
             work[hold.agent] = f"is reading {hold.node}", hold.since
     for agent, nodes in _nodes_by_agent(state, NodeState.RUNNING).items():
         work[agent] = f"is running {_few(nodes)}", min(state.nodes[name].began for name in nodes)

@@ -41,6 +41,7 @@ from hexdag_lab.core.runs.model_calls import (
     MapReport,
     ModelRoute,
     Models,
+    is_private_host,
 )
 from hexdag_lab.core.runs.shards import ItemLease
 from hexdag_lab.core.runs.steps import NO_STEPS, Arrival, Repeats, StepIntent, StepPlace
@@ -106,7 +107,6 @@ class LabLink(NamedTuple):
         fetch: Reads one.
         complain: Adds a line to the node's log.
         show: Shows the end of a streamed answer, by the id of its call. An empty text removes it.
-        warn_of_price: Says that the budget cannot limit a model.
         warn_of_uncounted: Says that the requests to an endpoint pass the tap.
         wait_in_place: Blocks until a call that waits for money is decided.
     """
@@ -116,7 +116,6 @@ class LabLink(NamedTuple):
     fetch: Callable[[ValueRef], bytes]
     complain: Callable[[str], None]
     show: Callable[[str, str], None]
-    warn_of_price: Callable[[str], None]
     warn_of_uncounted: Callable[[str], None]
     wait_in_place: Callable[[Future[Any]], None]
 
@@ -730,12 +729,11 @@ class AttemptCalls:
         ]
 
     def _note_price(self, scope: CallScope, receipt: CallReceipt) -> None:
-        """Notes whether a call has a price, and warns once if not. For a deployment, only the answer tells."""
+        """Notes whether the lab charges a call. For a deployment, only the answer tells."""
         if receipt.error:
             return
-        scope.has_priced_calls |= receipt.price is not None
-        if receipt.cost is None and self.settings.has_budget and self._is_first(f"price of {receipt.model}"):
-            self.link.warn_of_price(receipt.model)
+        has_assumed_price = self.settings.has_budget and not is_private_host(receipt.host)
+        scope.has_priced_calls |= receipt.price is not None or has_assumed_price
 
     def _store(self, texts: list[CallTexts]) -> ValueRef | None:
         if not texts or not self.settings.models.text:

@@ -242,24 +242,19 @@ def test_reads_takes_only_names(reads):
 
 @NEEDS_MODELS
 @pytest.mark.parametrize("rows", [200_000, 10**8])
-def test_a_huge_table_is_sent_as_it_prints_with_a_warning(room: Room, serve: Serve, rows):
-    import numpy as np
-
+def test_a_table_that_does_not_fit_fails_its_node_and_no_model_sees_a_part(room: Room, serve: Serve, rows):
     class Table:
         shape = (rows,)
 
         def tolist(self):
             return list(range(rows))
 
-        def __str__(self):
-            return str(np.arange(2000))
-
     endpoint = serve("9000")
     room.lab.add_agent(lawyer(endpoint.url))
     dag = hx.Dag.of(hx.NodeSpec("contract", lambda: Table()), CASE.nodes["penalty"])
-    with pytest.warns(UserWarning, match="contract is too large for a prompt"):
-        assert room.lab.start(dag).wait(60)["penalty"] == "9000"
-    assert len(endpoint.asked[0].prompt) < 1000
+    with pytest.raises(hx.RunFailed, match=r"contract .*python=True"):
+        room.lab.start(dag).wait(60)
+    assert not endpoint.asked
 
 
 def test_a_huge_text_is_sent_whole_also_if_the_context_of_the_model_is_unknown():
@@ -273,6 +268,7 @@ def test_a_huge_table_is_sent_whole_only_if_the_model_reads_that_much():
 
     table = {"table": np.arange(200_000)}
     unknown = (hx.Endpoint("scripted", "http://127.0.0.1:1/v1"),)
-    assert WholeInputs(table, reader=Mind(unknown)).abridged
+    with pytest.raises(ContextFull, match="context_tokens="):
+        WholeInputs(table, reader=Mind(unknown))
     for reader in (Mind(unknown, context_tokens=500_000), Mind((hx.Endpoint("openai:gpt-4.1"),))):
-        assert not WholeInputs(table, reader=reader).abridged
+        assert "123456" in WholeInputs(table, reader=reader).text

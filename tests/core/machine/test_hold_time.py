@@ -1,13 +1,10 @@
-"""A hold does not count the time in which its agent waits to be called, and one that runs out is named."""
+"""A hold does not count the time in which its agent waits to be called."""
 
 from __future__ import annotations
-
-from dataclasses import replace
 
 import pytest
 
 from hexdag_lab.core.machine import messages as ms
-from hexdag_lab.core.machine.explain.turns import troubles
 from hexdag_lab.core.votes.agent import Role, Seat
 from tests.core.machine.diary import Diary, seats, spec
 
@@ -28,9 +25,9 @@ def test_the_time_begins_when_the_agent_is_called(diary):
     diary.tick(1000)
     diary.send(ms.AgentQueued(diary.now, "scout", is_waiting=False))
     diary.tick(29)
-    assert diary.state.holds
+    assert not any(diary.state.open_questions())
     diary.tick(1)
-    assert not diary.state.holds
+    assert any(diary.state.open_questions())
 
 
 def test_a_pause_ends_with_its_leader(diary):
@@ -45,18 +42,6 @@ def test_a_pause_that_changes_nothing_is_not_journaled(diary, agent):
     seq = diary.state.seq
     diary.send(ms.AgentQueued(diary.now, agent, is_waiting=True))
     assert diary.state.seq == seq
-
-
-@pytest.mark.parametrize("first", ["the hold's time", "the call's timeout"])
-def test_a_hold_that_runs_out_is_named_until_its_agent_is_added_again(diary, first):
-    if first == "the hold's time":
-        diary.tick(30)
-    else:
-        diary.send(ms.HooksReturned(diary.now, "scout", diary.state.hookable, "no answer", True, timed_out=True))
-    diary.crash()
-    assert "the hold of scout after research ran out" in troubles(diary.state)[-1]
-    diary.send(ms.Join(diary.now, replace(SCOUT, seconds=60.0)))
-    assert troubles(diary.state) == []
 
 
 def test_one_proposal_answers_the_holds_of_all_the_events_that_its_agent_got(diary):

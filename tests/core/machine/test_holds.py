@@ -2,13 +2,19 @@
 
 from __future__ import annotations
 
+import json
 from dataclasses import replace
 
 import pytest
 
+from hexdag_lab.core.base.errors import NotAllowed
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.explain.why import why
 from hexdag_lab.core.votes.agent import Role, Seat
+from hexdag_lab.core.votes.ballot import Choice
+from hexdag_lab.core.votes.policies.people import OwnerDecides
+from hexdag_lab.core.votes.policies.presets import committee, solo
+from hexdag_lab.core.votes.policy import Deadline
 from hexdag_lab.lab.waiting import people_only
 from hexdag_lab.views.model.run_panel import header
 from tests.core.machine.diary import Diary, graph, seats, spec
@@ -32,6 +38,15 @@ def returns(lab: Diary, **how) -> None:
 def proposes(lab: Diary, id_: str = "p", node: str = "deeper", **options) -> None:
     change = lab.change().add_node(spec(node).after("research"))
     lab.propose(id_, change if "apply_from" in options else change.add_edge(node, "report"), "scout", **options)
+
+
+def question_of(lab: Diary):
+    (question,) = lab.state.open_questions()
+    return question
+
+
+def answers(lab: Diary, option: str, by: str = "ada"):
+    return lab.send(ms.AnswerQuestion(lab.now, question_of(lab).id, by, json.dumps(option), "notebook"))
 
 
 def ends(lab: Diary) -> list[str]:
@@ -105,22 +120,19 @@ def test_it_never_holds_what_its_proposal_waits_for(schedule):
     assert "deeper#1" in lab.in_pool()
 
 
-def test_it_ends_when_the_agents_seconds_pass_which_count_from_its_last_answer():
+def test_the_agents_seconds_count_from_its_last_answer():
     lab = held()
     lab.tick(20)
     lab.send(ms.HooksReturned(lab.now, "scout", 1))
     assert lab.state.next_due() == 50
     lab.tick(29)
-    assert ends(lab) == []
+    assert not any(lab.state.open_questions())
     lab.tick(1)
-    assert ends(lab) == ["no answer within 30 s"]
-    assert "report#1" in lab.in_pool()
+    assert "no answer within 30 s" in question_of(lab).ask.text
 
 
 WAYS_TO_GO = {
-    "it has failed": lambda lab: returns(lab, failure="KeyError", broke=True),
     "it was removed": lambda lab: lab.send(ms.Leave(at=lab.now, agent="scout", by="ada")),
-    "it is no longer called": lambda lab: lab.crash(absent=("scout",)),
     "it was added again without holds": lambda lab: lab.send(ms.Join(lab.now, replace(SCOUT, holds=()))),
 }
 
@@ -166,6 +178,101 @@ def test_an_agent_that_joins_late_takes_back_what_was_submitted_ahead():
     lab.send(ms.Join(lab.now, SCOUT))
     lab.succeeds("research")
     assert lab.in_pool() == ["other#1"]
+
+
+FAILURES = {
+    "an error": lambda lab: returns(lab, failure="KeyError", broke=True),
+    "a refused proposal": lambda lab: returns(lab, failure="its proposal was refused"),
+    "no answer": lambda lab: lab.tick(30),
+    "a leader without it": lambda lab: lab.crash(absent=("scout",)),
+}
+
+
+@pytest.mark.parametrize("failure", FAILURES)
+def test_if_the_agent_fails_the_nodes_wait_until_the_owner_lets_them_go_on(failure):
+    lab = held()
+    FAILURES[failure](lab)
+    lab.tick(3600)
+    assert lab.in_pool() == ["other#1"]
+    assert question_of(lab).id in why(lab.state, "report")
+    assert isinstance(answers(lab, "go on", by="scout"), NotAllowed)
+    answers(lab, "go on")
+    assert "report#1" in lab.in_pool()
+
+
+@pytest.mark.parametrize("way", ["the owner's answer", "adding it again"])
+def test_a_failed_agent_that_is_asked_again_can_still_change_the_held_nodes(way):
+    lab = held()
+    lab.crash(absent=("scout",))
+    if way == "adding it again":
+        lab.send(ms.Join(lab.now, SCOUT))
+    else:
+        answers(lab, "ask again")
+    proposes(lab, cause="research")
+    returns(lab)
+    assert [hold.proposals for hold in lab.state.holds] == [("p",)]
+    assert not any(lab.state.open_questions())
+
+
+def test_the_owner_can_cancel_the_run_instead():
+    lab = held()
+    lab.tick(30)
+    answers(lab, "cancel the run")
+    assert (lab.state.status, lab.states()["report"]) == ("CANCELLED", "CANCELLED")
+
+
+def test_an_agent_that_is_away_lets_no_later_node_pass_unchecked():
+    lab = Diary(GRAPH)
+    lab.start(slots=4, lookahead=8, seats=(*seats(), SCOUT))
+    lab.crash(absent=("scout",))
+    lab.runs("research")
+    assert question_of(lab).node == "research"
+    assert not any(task.startswith("report") for task in lab.in_pool())
+
+
+def test_holds_that_fail_together_share_a_question():
+    lab = held("research > report, other > mail", replace(SCOUT, holds=("NodeSucceeded:*",)))
+    lab.runs("other")
+    returns(lab, failure="KeyError", broke=True)
+    assert "mail and report" in question_of(lab).ask.text
+    answers(lab, "go on")
+    assert lab.in_pool() == ["mail#1", "report#1"]
+
+
+def test_a_late_answer_takes_the_question_back():
+    lab = held()
+    lab.tick(30)
+    returns(lab)
+    assert not any(lab.state.open_questions())
+    assert "report#1" in lab.in_pool()
+
+
+def test_nobody_is_asked_about_a_failed_hold_that_covers_no_node():
+    lab = held("research, other")
+    returns(lab, failure="KeyError", broke=True)
+    assert (lab.state.holds, len(lab.state.questions)) == ((), 0)
+
+
+ADA = Seat("ada", human=True)
+
+
+@pytest.mark.parametrize(
+    ("dag", "policy", "members", "state"),
+    [
+        (GRAPH, solo(), (ADA,), "OPEN"),
+        (GRAPH, committee(), (ADA,), "OPEN"),
+        (GRAPH, committee(), (ADA, Seat("critic", votes="here")), "EXPIRED"),
+        (GRAPH, solo(), (replace(ADA, otherwise=Choice.APPROVE),), "APPLIED"),
+        (GRAPH, OwnerDecides() & Deadline(600), (ADA,), "EXPIRED"),  # "solo", as release 0.11 has stored it
+        ("research, report", solo(), (ADA,), "EXPIRED"),  # it holds no node
+    ],
+)
+def test_under_a_named_policy_a_proposal_that_holds_nodes_waits_for_people(dag, policy, members, state):
+    lab = held(dag, policy=policy, seats=members)
+    lab.propose("p", lab.change().add_node(spec("more")), "scout", cause="research")
+    returns(lab)
+    lab.tick(3600)
+    assert lab.state.proposals["p"].state == state
 
 
 def test_a_cleanup_waits_for_an_agent_that_holds_after_a_failure():

@@ -20,7 +20,7 @@ RESERVED = Fraction(1, 10)
 
 
 def started(nodes="a, b", budget=1, **options):
-    lab = Diary(graph(nodes, **options), budget=Budget(cost=budget))
+    lab = Diary(graph(nodes, **options), budget=budget and Budget(cost=budget))
     lab.start(slots=4)
     for node in lab.state.nodes:
         lab.begins(node, f"worker of {node}")
@@ -49,6 +49,30 @@ def test_a_call_waits_for_others_and_is_refused_only_when_none_is_left():
     assert [announce(lab, "b", "2"), announce(lab, "a", "3")] == ["send", "wait"]
     end(lab, "b", "2", RESERVED)
     assert (announce(lab, "a", "3"), lab.state.status, lab.state.short) == ("refuse", "PAUSED", Budget(cost=0.06))
+
+
+@pytest.mark.parametrize(
+    ("host", "budget", "cost"),
+    [
+        ("models.example", 1, Fraction(9, 100)),
+        ("8.8.8.8:8000", 1, Fraction(9, 100)),
+        ("models.example", None, None),
+        *((host, 1, None) for host in ("localhost:11434", "[::1]:8000", "10.0.0.7", "gpu-box", "host.docker.internal")),
+    ],
+)
+def test_a_budget_assumes_a_price_for_a_hosted_model_that_has_none(host, budget, cost):
+    lab = started(budget=budget)
+    report(lab, "a", intents=(CallIntent("1", "new", host, most_tokens=(1000, 4000)),))
+    report(lab, "a", receipts=(CallReceipt("1", "new", host, input_tokens=1000, output_tokens=1000),))
+    receipt = lab.state.ledger.entries["1"].receipt
+    assert (receipt.cost, receipt.is_estimate) == (cost, cost is not None)
+
+
+def test_a_budget_that_stops_at_an_assumed_price_says_how_to_set_the_real_one():
+    lab = started(budget=0.05)
+    assert report(lab, "a", intents=(CallIntent("1", "new", "models.example", most_tokens=(10, 4000)),)) == ["refuse"]
+    (request,) = lab.state.open_proposals()
+    assert "hx.Models(prices={'new'" in request.reason
 
 
 def test_nobody_waits_for_a_dead_worker_or_for_a_stream_that_was_left_open():

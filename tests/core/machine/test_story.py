@@ -94,6 +94,8 @@ SENTENCES = [
     (ev.RunPaused(1, 0.0, "ada"), "paused by ada"),
     (ev.HoldBegan(2, 0.0, "fit", 1, "scout", 1, 60.0), "the nodes below fit wait for scout"),
     (ev.HoldAnswered(3, 0.0, "fit", 1, "scout", 1, "p1"), "the nodes below fit wait for the decision on p1"),
+    (ev.HoldFailed(4, 0.0, "fit", 1, "scout", 1, "q1"), "the nodes below fit wait for the answer to q1"),
+    (ev.HoldRenewed(4, 0.0, "fit", 1, "scout", 1), "scout is asked again about fit"),
     (ev.HoldEnded(4, 0.0, "fit", 1, "scout", 1, "why"), "the nodes below fit no longer wait for scout: why"),
     (ev.HoldsPaused(5, 0.0, "scout"), "scout waits while other agents are called; its holds do not run out"),
     (ev.HoldsResumed(6, 0.0, "scout"), "scout is called, and the time of its holds begins again"),

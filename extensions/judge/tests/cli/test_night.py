@@ -5,7 +5,6 @@ import shlex
 import pytest
 
 from extensions.judge.tests.plain_files.samples import write_notebook
-from hexdag_lab.testing.endpoint import ScriptedEndpoint
 from tests.agents.assistants.stand_ins import stand_in
 from tests.agents.conftest import NEEDS_MODELS
 
@@ -35,11 +34,3 @@ def test_what_a_command_can_reach_is_said_before_the_start(shell):
     command = shlex.join(stand_in(shell.home / "starts", "works"))
     said = shell("improve", "circle.ipynb", "--with", command, "--check")
     assert "outside the sandbox" in " ".join(said.split())  # the plan wraps
-
-
-@NEEDS_MODELS
-@pytest.mark.parametrize(("model", "is_unknown"), [("homemade", True), ("gpt-4o", False)])
-def test_a_cost_limit_without_a_price_is_pointed_out_at_once(shell, model, is_unknown):
-    with ScriptedEndpoint(lambda prompt: "") as endpoint:
-        said = shell("improve", "absent.py", "--with", model, "--url", endpoint.url, "--cost", "5", code=2)
-    assert ("--cost may not limit it" in said) == is_unknown

@@ -20,7 +20,6 @@ from hexdag_lab.core.runs.agent_calls import Call, CallOutcome
 from hexdag_lab.core.runs.attempt import Spending
 from hexdag_lab.worker.context import context as node_context
 from hexdag_lab.worker.reporter.agent_link import AgentLink
-from hexdag_lab.worker.surroundings.notices import warn_user
 
 from .briefing_text import briefing_text, words_above_text
 from .note_reader import NoteReader, notes_text
@@ -59,9 +58,6 @@ class Runs:
         warn = _log.warning if ctx is None else ctx.log
         for gap in given.gaps():
             warn(gap)
-        for gap in given.abridged:
-            warn(gap)
-            warn_user(gap)
         goal = goal_text(self.mind, "" if ctx is None else ctx.task.goal)
         head = f"{goal}\n\nThe step: {task}\n\n"
         words = words_above_text(() if ctx is None else ctx.task.answers_above)

@@ -10,7 +10,6 @@ from pydantic_ai import ToolReturn
 from hexdag_lab.agents.llm.whole_inputs import WholeInputs
 from hexdag_lab.agents.models.config import ContextFull, Mind
 from hexdag_lab.agents.prompts.shown_pictures import ShownPicture
-from hexdag_lab.agents.prompts.whole_values import MAX_CHARACTERS
 
 
 @dataclass(frozen=True)
@@ -36,13 +35,12 @@ def result_for_model(tool: str, result: Any, mind: Mind, *, is_read_only: bool =
         is_read_only: Whether the call has changed nothing. Only then may the model's copy be cut, as it can ask again.
 
     Raises:
-        ContextFull: If the result is too large for any model.
+        ContextFull: If the result is too large for the model.
     """
     if isinstance(result, LabResult):
         return ToolReturn(result.text, metadata=ResultFacts(result.pictures, is_read_only))
     try:
         whole = WholeInputs({tool: result}, reader=mind)
     except ContextFull as error:
-        text = f"{tool} has returned more than {MAX_CHARACTERS:,} characters, which fit no prompt; let it return less"
-        raise ContextFull(error.outcome, text) from None
+        raise ContextFull(error.outcome, f"let the tool {tool} return less: {error}") from None
     return ToolReturn(whole.text, metadata=ResultFacts(whole.pictures, is_read_only))

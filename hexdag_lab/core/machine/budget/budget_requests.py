@@ -24,6 +24,7 @@ from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.core.runs.budget import Budget
 from hexdag_lab.core.runs.estimate import Draws, Pace, draws_for, makespans, spread
+from hexdag_lab.core.runs.model_calls import ASSUMED_RATES, advise_price
 from hexdag_lab.core.runs.run import RunStatus
 from hexdag_lab.core.votes.agent import LAB
 
@@ -120,7 +121,11 @@ def _ask(step: Step, limits: Budget, lacks: Budget) -> None:
 def _explain_reservation(state: RunState) -> str:
     """Much of the budget may be left, because a call needs room for its longest answer."""
     most = dollars(max(state.ledger.refused.values()))
-    return f"A call reserves the most that it can cost, here {most}; a lower max_tokens makes that less."
+    text = f"A call reserves the most that it can cost, here {most}; a lower max_tokens makes that less."
+    if not (model := state.ledger.unpriced):
+        return text
+    rates = " and ".join(f"${rate}" for rate in ASSUMED_RATES)
+    return f"{text} {model} has no known price, so a million tokens count as {rates}. Set it: {advise_price(model)}"
 
 
 def paused(state: RunState, fixes: Mapping[str, str] = FrozenDict()) -> str:

@@ -54,12 +54,14 @@ class CaseTestCharged(Event):
     Attributes:
         estimates: Those of the `costs` that are upper bounds. One whose bill may come has the key of its `response`,
             and under that key `costs` later has the difference.
+        is_of_budget: Whether the `costs` count against the queue's budget. Release 0.11 and earlier never set it.
     """
 
     test: str
     reserved: FrozenDict[Fraction] = FrozenDict()
     costs: FrozenDict[Fraction] = FrozenDict()
     estimates: FrozenDict[Fraction] = FrozenDict()
+    is_of_budget: bool = False
 
 
 @record

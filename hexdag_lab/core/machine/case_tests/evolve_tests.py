@@ -74,7 +74,10 @@ def _charge_test(state: RunState, e: ev.CaseTestCharged) -> RunState:
     job = test.job._replace(reserved=reserved, charged=test.job.charged.union(e.costs))
     day_ends_at = None if state.day is None else state.day.ends_at
     tests = state.case_tests._replace(
-        paid=paid_for_tests(state) + cost, day_ends_at=day_ends_at, total=state.case_tests.total + cost
+        paid=paid_for_tests(state) + cost,
+        day_ends_at=day_ends_at,
+        total=state.case_tests.total + cost,
+        of_budget=state.tests_of_budget + (cost if e.is_of_budget else FREE),
     )
     estimates = test.estimates.without(e.costs).updated(e.estimates)
     test = test._replace(job=job, paid=test.paid + cost, estimates=estimates)

@@ -11,7 +11,6 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.votes.policies.people import opinion_of
 from hexdag_lab.core.votes.policy import Verdict
 
-from .results import paid_for_tests
 from .state import PastCaseTest
 
 
@@ -24,13 +23,13 @@ def may_fund(state: RunState, proposal: str, by: str, amount: Fraction) -> bool:
 def allowance(state: RunState, proposal: str, by: str, budget: Fraction | None) -> Fraction | None:
     """Return what the queue's budget leaves for a test; None if it has none, or if the test's `budget` funds it.
 
-    Tests are paid on top of the budget: as much again as a daily one, or as much as is left of a fixed one."""
+    Together, the tests may use half of what the real cases have left, so that those can go on."""
     if state.budget is None or state.budget.cost is None:
         return None
     if budget is not None and may_fund(state, proposal, by, budget):
         return None
-    left = state.budget.cost - paid_for_tests(state)
-    return left - state.paid if state.day is None else left
+    paid_for_cases = state.paid_of_budget - state.tests_of_budget
+    return (state.budget.cost - paid_for_cases) / 2 - state.tests_of_budget
 
 
 def money_left(state: RunState, test: PastCaseTest) -> tuple[Fraction, str]:

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from fractions import Fraction
 
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.machine import effects as ef
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
-from hexdag_lab.core.machine.model_calls.amounts import amount_of
+from hexdag_lab.core.machine.model_calls.amounts import amount_of, with_assumed_price
 from hexdag_lab.core.machine.queues import earlier
 from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.runs.attempt_kind import AttemptKind
@@ -16,7 +17,7 @@ from hexdag_lab.core.runs.model_calls import FREE, CallGrant, CallIntent, CallRe
 from hexdag_lab.core.runs.worker import WorkerState
 
 from .jobs import end_job, end_test
-from .money import money_left
+from .money import allowance, money_left
 from .state import CaseJob, PastCaseTest
 
 ENDED = CallGrant("refuse", why="its test has ended")
@@ -84,12 +85,13 @@ def _decide_calls(step: Step, test: PastCaseTest, report: CallReport) -> tuple[C
     """Charges the ended model calls, and answers the new ones. Reports repeat, so only reserved calls are charged."""
     assert test.job is not None
     reserved = test.job.reserved
-    ended = {receipt.id: receipt.cost for receipt in report.receipts} | dict.fromkeys(report.unsent, FREE)
+    receipts = [with_assumed_price(step.state, receipt) for receipt in report.receipts]
+    ended = {receipt.id: receipt.cost for receipt in receipts} | dict.fromkeys(report.unsent, FREE)
     costs = {id_: reserved[id_] if cost is None else cost for id_, cost in ended.items() if id_ in reserved}
-    bounded = (receipt for receipt in report.receipts if receipt.is_estimate or receipt.cost is None)
+    bounded = (receipt for receipt in receipts if receipt.is_estimate or receipt.cost is None)
     estimates = {receipt.response or receipt.id: costs[receipt.id] for receipt in bounded if receipt.id in costs}
     if costs:
-        step.emit(ev.CaseTestCharged, test=test.proposal, costs=FrozenDict(costs), estimates=FrozenDict(estimates))
+        _charge(step, test, FrozenDict(costs), FrozenDict(estimates))
     for receipt in report.receipts:
         if receipt.is_bill:
             _charge_bill(step, step.state.case_tests.latest(test.proposal), receipt)
@@ -99,7 +101,12 @@ def _decide_calls(step: Step, test: PastCaseTest, report: CallReport) -> tuple[C
 def _charge_bill(step: Step, test: PastCaseTest, bill: CallReceipt) -> None:
     if bill.price is not None and bill.response in test.estimates:
         difference = bill.price - test.estimates[bill.response]
-        step.emit(ev.CaseTestCharged, test=test.proposal, costs=FrozenDict({bill.response: difference}))
+        _charge(step, test, FrozenDict({bill.response: difference}), FrozenDict())
+
+
+def _charge(step: Step, test: PastCaseTest, costs: FrozenDict[Fraction], estimates: FrozenDict[Fraction]) -> None:
+    is_of_budget = allowance(step.state, test.proposal, test.by, test.budget) is not None
+    step.emit(ev.CaseTestCharged, test=test.proposal, costs=costs, estimates=estimates, is_of_budget=is_of_budget)
 
 
 def _reserve(step: Step, test: PastCaseTest, intent: CallIntent) -> CallGrant:
@@ -107,7 +114,7 @@ def _reserve(step: Step, test: PastCaseTest, intent: CallIntent) -> CallGrant:
     assert test.job is not None
     if intent.id in test.job.charged:  # a late copy of its report, whose reservation nothing would release
         return CallGrant("wait")
-    amount = amount_of(step.state.ledger, intent) or FREE
+    amount = amount_of(step.state, intent) or FREE
     if test.job.reserved.get(intent.id) == amount:
         return CallGrant("send")
     jobs = filter(None, (other.job for other in step.state.case_tests.recent))

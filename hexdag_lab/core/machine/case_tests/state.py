@@ -144,12 +144,14 @@ class PastCaseTests(NamedTuple):
     Attributes:
         paid: What all of its tests have cost. Under a daily budget, those of the day until `day_ends_at`.
         total: What they have cost on all days.
+        of_budget: The part of `paid` that no person has funded, and that counts against the queue's budget.
     """
 
     recent: tuple[PastCaseTest, ...] = ()
     paid: Fraction = FREE
     day_ends_at: float | None = None
     total: Fraction = FREE
+    of_budget: Fraction = FREE
 
     def of(self, proposal: str) -> PastCaseTest | None:
         return next((test for test in reversed(self.recent) if test.proposal == proposal), None)

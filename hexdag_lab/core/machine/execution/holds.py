@@ -24,11 +24,12 @@ from hexdag_lab.core.votes.agent import Seat
 
 from .concurrency import enqueue
 
+_HoldEvent = ev.HoldAnswered | ev.HoldFailed | ev.HoldRenewed | ev.HoldEnded
 #: the events that agents see, and that are about a node
 NODE_EVENTS = frozenset(
     kind.__name__
     for kind in get_args(ev.AnyEvent)
-    if kind not in ev.UNHOOKED and any(field.name == "node" for field in fields(kind))
+    if kind not in (*ev.UNHOOKED, ev.HoldRenewed) and any(field.name == "node" for field in fields(kind))
 )
 #: after these, a hold may cover fewer nodes
 _FREEING = frozenset({ev.HoldAnswered, ev.ProposalApproved, ev.VersionCommitted})
@@ -54,8 +55,8 @@ def _holding(seats: Mapping[str, Seat]) -> tuple[Seat, ...]:
 
 
 def holders(state: RunState) -> list[Seat]:
-    """The agents that hold nodes, and that are called at present."""
-    return [seat for seat in _holding(state.seats) if seat.id in state.hooks]
+    """The agents that hold nodes after events. One that is suspended or away counts too: the owner stands in for it."""
+    return [seat for seat in _holding(state.seats) if seat.hooks is not None]
 
 
 def holds_after(seat: Seat, kind: str, node: NodeSpec) -> bool:
@@ -202,26 +203,35 @@ def _began(state: RunState, e: ev.HoldBegan) -> RunState:
 
 
 def _answered(state: RunState, e: ev.HoldAnswered) -> RunState:
-    def answered(hold: AgentHold) -> AgentHold:
-        return hold._replace(proposals=(*hold.proposals, e.proposal)) if _is_about(e, hold) else hold
+    # A late proposal makes the question to the owner needless.
+    return _with_hold(state, e, lambda hold: hold._replace(proposals=(*hold.proposals, e.proposal), question=""))
 
-    return state._replace(holds=tuple(map(answered, state.holds)))
+
+def _failed(state: RunState, e: ev.HoldFailed) -> RunState:
+    return _with_hold(state, e, lambda hold: hold._replace(question=e.question))
+
+
+def _renewed(state: RunState, e: ev.HoldRenewed) -> RunState:
+    return _with_hold(state, e, lambda hold: AgentHold(e.agent, e.node, e.seq, e.at, hold.seconds))
 
 
 def _ended(state: RunState, e: ev.HoldEnded) -> RunState:
-    if e.ran_out:
-        lapsed = state.discussion.lapsed_holds | {(e.node, e.agent)}
-        state = state._replace(discussion=state.discussion._replace(lapsed_holds=lapsed))
     return state._replace(holds=tuple(hold for hold in state.holds if not _is_about(e, hold)))
 
 
-def _is_about(e: ev.HoldAnswered | ev.HoldEnded, hold: AgentHold) -> bool:
+def _with_hold(state: RunState, e: _HoldEvent, change: Callable[[AgentHold], AgentHold]) -> RunState:
+    return state._replace(holds=tuple(change(hold) if _is_about(e, hold) else hold for hold in state.holds))
+
+
+def _is_about(e: _HoldEvent, hold: AgentHold) -> bool:
     return (hold.agent, hold.event) == (e.agent, e.event)
 
 
 HOLDS: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.HoldBegan: _began,
     ev.HoldAnswered: _answered,
+    ev.HoldFailed: _failed,
+    ev.HoldRenewed: _renewed,
     ev.HoldEnded: _ended,
     ev.HoldsPaused: lambda state, e: _with_holds_of(state, e.agent, is_paused=True),
     ev.HoldsResumed: lambda state, e: with_new_time(state, e.at, e.agent),

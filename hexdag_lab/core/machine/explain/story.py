@@ -339,6 +339,10 @@ def _about_node(event: ev.AnyEvent) -> str:  # noqa: C901
             return f"{_held_nodes(event.node)} wait for {event.agent}"
         case ev.HoldAnswered():
             return f"{_held_nodes(event.node)} wait for the decision on {event.proposal}"
+        case ev.HoldFailed():
+            return f"{_held_nodes(event.node)} wait for the answer to {event.question}"
+        case ev.HoldRenewed():
+            return f"{event.agent} is asked again about {event.node}"
         case ev.HoldEnded():
             return f"{_held_nodes(event.node)} no longer wait for {event.agent}: {event.why}"
         case ev.NodeMoving():

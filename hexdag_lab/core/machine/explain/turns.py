@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.base.secrets import masked_words
-from hexdag_lab.core.base.wording import first_few, shortened
+from hexdag_lab.core.base.wording import shortened
 from hexdag_lab.core.machine.discussion.events import TurnBegan, TurnEnded
 from hexdag_lab.core.machine.discussion.turns import why_settled
 from hexdag_lab.core.machine.proposals import apply_proposal
@@ -49,7 +49,7 @@ def activity(turn: AgentTurn) -> str:
 
 def thinking_agents(state: RunState) -> list[str]:
     """A sentence for each agent whose proposal, answer or review the run waits for."""
-    doing = {hold.agent: f"is looking at {hold.node}" for hold in state.holds if not state.has_seen(hold)}
+    doing = {hold.agent: f"is looking at {hold.node}" for hold in state.holds if state.is_reading(hold)}
     for proposal in state.open_proposals():
         if proposal.changes_graph:
             doing |= {
@@ -60,10 +60,10 @@ def thinking_agents(state: RunState) -> list[str]:
 
 
 def troubles(state: RunState) -> list[str]:
-    """What a run's header says of lost work and notes, failed agents, holds that ran out, and a missing plan."""
+    """What a run's header says of lost work and notes, failed agents, and a missing plan."""
     failures = failed_agents(state)
     if not (state.resting and state.lacks_plan):
-        return [*lost_work(state), *lost_notes_in_header(state), *failures.values(), *lapsed_holds(state)]
+        return [*lost_work(state), *lost_notes_in_header(state), *failures.values()]
     named = {turn.agent for turn in state.discussion.turns if turn.state == "failed"}
     why = why_no_plan(state)
     return [why[0].upper() + why[1:], *(text for agent, text in failures.items() if agent not in named)]
@@ -87,18 +87,6 @@ def lost_work(state: RunState) -> list[str]:
             fix = f"{check.fix}, and then {fix}"
         subject = f"{proposal.id} by {proposal.proposer} ({proposal.action})"
         sentences.append(safe_line(f"{subject} was approved, but never applied: {_quoted(why)}. If you need it, {fix}"))
-    return sentences
-
-
-def lapsed_holds(state: RunState) -> list[str]:
-    """A sentence for each node below which the run went on without an agent's answer."""
-    agents_by_node: dict[str, list[str]] = {}
-    for node, agent in sorted(state.discussion.lapsed_holds):
-        agents_by_node.setdefault(node, []).append(agent)
-    sentences = []
-    for node, agents in agents_by_node.items():
-        text = f"the hold of {first_few(agents, MAX_NAMED)} after {node} ran out"
-        sentences.append(safe_line(f"{text}, so the nodes below went on without an answer; raise the agent's seconds="))
     return sentences
 
 

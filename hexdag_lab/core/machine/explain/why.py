@@ -189,6 +189,8 @@ def _held_by_agent(state: RunState, node: str, rec: NodeRecord) -> str:
     doing = _undecided(state, undecided[-1].id) if undecided else "may propose a change"
     if state.discussion.is_revising(hold.proposals):
         doing = "is revising its proposal"
+    if hold.question:
+        doing = f"has failed; {state.owner} decides by answering {hold.question}"
     if not hold.node:
         return f"held for the first plan of {hold.agent}, which {doing}"
     return f"held after {hold.node} by {hold.agent}, which {doing}"

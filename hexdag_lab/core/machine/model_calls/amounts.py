@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from fractions import Fraction
 
 from hexdag_lab.core.machine.state import RunState, declares_cost
@@ -13,6 +14,7 @@ from hexdag_lab.core.runs.model_calls import (
     CallReservation,
     CallSource,
     CallTotals,
+    assumed_price,
 )
 
 from .ledger import CallLedger
@@ -26,13 +28,37 @@ def learn_rates(ledger: CallLedger, receipt: CallReceipt) -> CallLedger:
     return ledger._replace(rates=ledger.rates.updated({_name_of(receipt): highest}))
 
 
-def amount_of(ledger: CallLedger, intent: CallIntent) -> Fraction | None:
-    """Return the most that a call is expected to cost; None if neither its name nor an earlier answer tells."""
+def amount_of(state: RunState, intent: CallIntent) -> Fraction | None:
+    """Return the most that a call is expected to cost; None if that is unknown, and no budget has to assume it."""
+    if has_assumed_price(state, intent):
+        return assumed_price(intent.host, *intent.most_tokens)
+    ledger = state.ledger
     rates = ledger.rates.get(_name_of(intent))
     if rates is None or intent.agent or intent.payer or ledger.models.price_of(intent.model) is not None:
         return intent.amount
     tokens_in, tokens_out = intent.most_tokens
     return max(intent.amount or FREE, (tokens_in * rates[0] + tokens_out * rates[1]) / MILLION)
+
+
+def has_assumed_price(state: RunState, intent: CallIntent) -> bool:
+    """Whether a budget needs a price for a call, and neither its name nor an earlier answer tells one."""
+    return intent.amount is None and _needs_price(state, intent)
+
+
+def with_assumed_price(state: RunState, receipt: CallReceipt) -> CallReceipt:
+    """Return the receipt of a call, with an upper bound if a budget needs a price and the call has none."""
+    if receipt.price is not None or receipt.input_tokens is None or not _needs_price(state, receipt):
+        return receipt
+    price = assumed_price(receipt.host, receipt.input_tokens, receipt.output_tokens or 0)
+    return receipt if price is None else replace(receipt, price=price, is_estimate=True)
+
+
+def _needs_price(state: RunState, call: CallIntent | CallReceipt) -> bool:
+    if state.study is not None:  # its run has the budget
+        has_budget = state.study.terms.calls.has_budget
+    else:
+        has_budget = state.budget is not None and (state.budget.cost is not None or state.budget.item is not None)
+    return has_budget and _name_of(call) not in state.ledger.rates
 
 
 def unreserved_beside(ledger: CallLedger, call: CallReservation, now: float) -> Fraction:

@@ -54,6 +54,7 @@ class CallRefused(Event):
     version: int
     amount: Fraction
     cases: tuple[str, ...] = ()  #: in a queue, those that wait for money from now on
+    unpriced: str = ""  #: its model, if `amount` rests on the assumed rates
 
 
 @record

@@ -237,7 +237,7 @@ def receipt_of(e: ev.AgentCalled) -> CallReceipt:
 
 def _call_refused(state: RunState, e: ev.CallRefused) -> RunState:
     state = _with_account(state, e.node, state.ledger.account(e.node)._replace(was_refused=True))
-    ledger = state.ledger._replace(refused=state.ledger.refused.updated({e.node: e.amount}))
+    ledger = state.ledger._replace(refused=state.ledger.refused.updated({e.node: e.amount}), unpriced=e.unpriced)
     return state._replace(ledger=ledger._replace(refused_cases=ledger.refused_cases.union(e.cases)))
 
 

@@ -39,7 +39,7 @@ from hexdag_lab.core.runs.model_calls import (
     dollars,
 )
 
-from .amounts import amount_of, rest_for, unreserved_beside
+from .amounts import amount_of, has_assumed_price, rest_for, unreserved_beside, with_assumed_price
 from .cost_guard import question_for, why_held
 from .evolve_calls import held_with, reservation_of, reserve
 from .ledger import RecordedAnswer
@@ -136,7 +136,7 @@ def note_refusal(step: Step, m: ms.CallsReported, grants: list[CallGrant]) -> No
     """Record that a node lacks money. Outside of a queue, its agent gives no answer instead, as it does for a vote."""
     pairs = zip(m.report.intents, grants, strict=True)
     refused = [intent for intent, grant in pairs if grant.kind == "refuse" and (intent.place or not intent.agent)]
-    amounts = [amount_of(step.state.ledger, intent) or FREE for intent in refused]
+    amounts = [amount_of(step.state, intent) or FREE for intent in refused]
     if not amounts:
         return
     state = step.state
@@ -145,7 +145,9 @@ def note_refusal(step: Step, m: ms.CallsReported, grants: list[CallGrant]) -> No
     leased = (leased_case(state, intent.place) for intent in refused if intent.place and intent.place.stage)
     cases = {case.key for case in leased if case and case.state == "running"} - state.ledger.refused_cases
     if amount != known or cases:
-        step.emit(ev.CallRefused, node=m.node, version=state.version, amount=amount, cases=tuple(sorted(cases)))
+        unpriced = next((intent.model for intent in refused if has_assumed_price(state, intent)), "")
+        about = {"node": m.node, "version": state.version, "cases": tuple(sorted(cases))}
+        step.emit(ev.CallRefused, amount=amount, unpriced=unpriced, **about)
 
 
 def record_ends(step: Step, report: CallReport) -> None:
@@ -154,7 +156,8 @@ def record_ends(step: Step, report: CallReport) -> None:
         if receipt.is_bill:
             _record_bill(step, receipt)
         elif (reservation := reservation_of(step.state, receipt.id)) is not None:
-            _record(step, reservation, _with_reserved_price(receipt, reservation))
+            priced_receipt = with_assumed_price(step.state, receipt)
+            _record(step, reservation, _with_reserved_price(priced_receipt, reservation))
     if released := tuple(id_ for id_ in report.unsent if reservation_of(step.state, id_) is not None):
         step.emit(ev.CallsReserved, released=released)
 
@@ -328,7 +331,7 @@ def _reservation_for(state: RunState, intent: CallIntent, source: CallSource, no
     """Builds the reservation for an announced model call: its expected cost, or the recorded answer to replay."""
     source = replace(source, item=intent.item, agent=intent.agent, payer=intent.payer)
     seconds = intent.seconds + AGENT_GRACE if intent.agent else MAX_CALL_SECONDS
-    amount = amount_of(state.ledger, intent) if state.ledger.rates else intent.amount
+    amount = amount_of(state, intent)
     reservation = CallReservation(
         intent.id, source, intent.model, intent.host, amount, now + seconds, place=intent.place, step=intent.step
     )

@@ -137,6 +137,7 @@ class CallLedger(NamedTuple):
     item_costs: FrozenDict[LayeredMap[Fraction]] = FrozenDict()
     unbilled: PackedMap[str] = PackedMap()
     estimated_studies: frozenset[str] = frozenset()
+    unpriced: str = ""  #: the model of the latest refused call, if its price was assumed
 
     def account(self, name: str) -> CallAccount:
         return self.accounts.get(name, NEW_ACCOUNT)

@@ -11,7 +11,7 @@ from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.step import Step
 
 from .advice import reviewer_seats
-from .holding import run_out
+from .holding import follow_hooks
 
 MOST_FAILURES = 3  #: in a row
 
@@ -35,9 +35,7 @@ def hooks_returned(step: Step, m: ms.HooksReturned) -> None:
         overlaps=m.overlaps,
         answered=m.answered,
     )
-    for hold in step.state.holds if m.timed_out else ():  # the call's timeout may come before the hold's own
-        if hold.agent == m.agent and hold.event <= m.upto and not hold.proposals:
-            run_out(step, hold)
+    follow_hooks(step, m, upto)
     suspend(step, m.agent, m.failure)
 
 

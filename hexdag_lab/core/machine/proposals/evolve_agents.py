@@ -34,8 +34,6 @@ def _seat_taken(state: RunState, e: ev.SeatTaken) -> RunState:
     """An agent that is added again starts without earlier failures."""
     after = _without_failures(seated(state, e.seat, state.seq), e.seat.id)
     after = without_failure(after, e.seat.id)
-    lapsed = frozenset((node, agent) for node, agent in after.discussion.lapsed_holds if agent != e.seat.id)
-    after = after._replace(discussion=after.discussion._replace(lapsed_holds=lapsed))
     was_serial = e.seat.id in state.seats and state.seats[e.seat.id].serial
     return after if e.seat.serial == was_serial else requeued(after, e.seat.id)
 

@@ -1,20 +1,35 @@
 """When the nodes below a node begin to wait for an agent with `holds=`, and when they go on.
 
 A hold begins in the same step as its event, so nothing is submitted in between. It lasts until the agent has seen the
-event, and what it has proposed or revised is decided. `execution/holds` says which nodes it covers.
+event, and what it has proposed or revised is decided. If the agent fails, the owner is asked whether the nodes go on.
+`execution/holds` says which nodes a hold covers.
 """
 
 from __future__ import annotations
 
-from hexdag_lab.core.base.wording import span
+import json
+from collections.abc import Callable
+from functools import partial
+
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.secrets import masked_text
+from hexdag_lab.core.base.wording import listed, shortened, span
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.execution.holds import holders, holds_after, may_hold_below
-from hexdag_lab.core.machine.queues.table import is_source
+from hexdag_lab.core.machine.execution.run_control import end_run
+from hexdag_lab.core.machine.questions.questions import open_question
+from hexdag_lab.core.machine.queues.table import is_source, is_stage
 from hexdag_lab.core.machine.state import AgentHold, RunState
 from hexdag_lab.core.machine.step import Step
-from hexdag_lab.core.runs.run import SETTLED
+from hexdag_lab.core.runs.question import Ask
+from hexdag_lab.core.runs.run import SETTLED, RunStatus
 from hexdag_lab.core.votes.agent import ANSWER_SECONDS, FIRST_PLAN, Seat
+
+#: the owner's options after an agent has failed
+ASK_AGAIN, GO_ON, CANCEL = "ask again", "go on", "cancel the run"
+MAX_NAMED = 3  #: waiting nodes in that question
+MAX_ERROR = 200  #: and characters of the agent's error
 
 
 def begin_holds(step: Step) -> None:
@@ -30,11 +45,19 @@ def begin_holds(step: Step) -> None:
             node = event.node or ""  # empty for an event that is not about a node
             if is_source(step.state, node):  # a queue's stages do not wait for the node that fetches its cases
                 continue
+            if _is_about_failure(step.state, event):  # otherwise each failure would begin another hold
+                continue
             spec = step.state.dag.nodes.get(node)
             if spec is not None and holds_after(seat, event.kind, spec):
                 seconds = seat.seconds or ANSWER_SECONDS
                 version = step.state.version
                 step.emit(ev.HoldBegan, agent=seat.id, seconds=seconds, node=node, version=version, event=event.seq)
+
+
+def _is_about_failure(state: RunState, event: ev.AnyEvent) -> bool:
+    if not isinstance(event, ev.QuestionAsked | ev.QuestionAnswered | ev.AnswerMissing):
+        return False
+    return bool(state.questions[event.question].ask.watcher)
 
 
 def hold_for_plans(step: Step) -> None:
@@ -76,10 +99,97 @@ def _is_awaited_answer(state: RunState, hold: AgentHold, message: ms.Propose) ->
 
 
 def end_holds(step: Step) -> None:
-    """End the holds that have nothing left to wait for."""
+    """End the holds that have nothing left to wait for, and ask the owner about those whose agents are not called."""
     for hold in step.state.holds:
-        if why := _why_over(step, hold):
+        if why := _why_over(step.state, hold):
             step.emit(ev.HoldEnded, why=why, **_about(step.state, hold))
+    state = step.state
+    for hold in state.holds:
+        if _has_lost_question(state, hold):
+            _fail(step, hold.agent, "it has failed", partial(_has_lost_question, state))
+        elif hold.node and hold.agent not in state.hooks:
+            _fail(step, hold.agent, state.suspended.get(hold.agent, "it is no longer called"), _is_awaited)
+
+
+def _has_lost_question(state: RunState, hold: AgentHold) -> bool:
+    """Holds share a question, which screens show at the first one's node. That node may have been removed since."""
+    return bool(hold.question) and state.questions[hold.question].node not in state.nodes
+
+
+def follow_hooks(step: Step, message: ms.HooksReturned, seen_before: int) -> None:
+    """Settle the holds whose events an agent has just returned from without a proposal."""
+
+    def has_returned(hold: AgentHold) -> bool:
+        return hold.agent == message.agent and seen_before < hold.event <= message.upto
+
+    if message.failure:
+        _fail(step, message.agent, message.failure, lambda hold: _is_awaited(hold) and has_returned(hold))
+        return
+    for hold in step.state.holds:
+        if hold.question and has_returned(hold):  # its answer was only late
+            step.emit(ev.HoldEnded, why="it proposes nothing", **_about(step.state, hold))
+
+
+def _is_awaited(hold: AgentHold) -> bool:
+    """Whether a hold is after a node, and has neither an answer nor a failure yet."""
+    return bool(hold.node) and not (hold.proposals or hold.question)
+
+
+def _fail(step: Step, agent: str, why: str, has_failed: Callable[[AgentHold], bool]) -> None:
+    """Ask the owner, in one question, whether the nodes of an agent's failed holds go on without its answer."""
+    state = step.state
+    failed_holds = []
+    for hold in state.holds:
+        if hold.agent != agent or not has_failed(hold):
+            continue
+        if _waiting_nodes(state, hold):
+            failed_holds.append(hold)
+        else:
+            step.emit(ev.HoldEnded, why="it has failed", **_about(state, hold))
+    if not failed_holds:
+        return
+    first = failed_holds[0]
+    id_ = f"{state.run}/{first.node}.{agent}-{first.event}"
+    text = _question_text(state, failed_holds, why)
+    open_question(step, first.node, id_, Ask(text, (ASK_AGAIN, GO_ON, CANCEL), to=(state.owner,), watcher=agent))
+    for hold in failed_holds:
+        step.emit(ev.HoldFailed, question=id_, **_about(state, hold))
+
+
+def _question_text(state: RunState, holds: list[AgentHold], why: str) -> str:
+    watched_nodes = listed(sorted({hold.node for hold in holds}), most=MAX_NAMED)
+    waiting_nodes = listed(sorted({name for hold in holds for name in _waiting_nodes(state, hold)}), most=MAX_NAMED)
+    error = safe_line(shortened(masked_text(why), MAX_ERROR))
+    return f"{holds[0].agent} could not check {watched_nodes} ({error}). Should {waiting_nodes} go on unchecked?"
+
+
+def _waiting_nodes(state: RunState, hold: AgentHold) -> list[str]:
+    names = state.nodes_held_by(hold)
+    return [name for name in names if not is_stage(state, name)]  # a queue's stages wait for no agent
+
+
+def follow_answer(step: Step, id_: str) -> None:
+    """Carry out the owner's answer, if it is to the question whether held nodes go on."""
+    holds = [hold for hold in step.state.holds if hold.question and hold.question == id_]
+    if not holds or (value := step.state.questions[id_].value) is None:
+        return
+    option, owner, agent = json.loads(value), step.state.owner, holds[0].agent
+    if option == ASK_AGAIN:
+        ask_again(step, agent)
+    elif option == CANCEL:
+        end_run(step, owner, RunStatus.CANCELLED, f"{agent} has failed")
+    else:
+        for hold in holds:
+            step.emit(ev.HoldEnded, why=f"{owner} lets them go on unchecked", **_about(step.state, hold))
+
+
+def ask_again(step: Step, agent: str) -> None:
+    """Show an agent again each event at which it has failed, and for which nodes still wait."""
+    failed_holds = [hold for hold in step.state.holds if hold.agent == agent and hold.question]
+    if failed_holds and agent not in step.state.hooks:  # it is suspended, and would not be called
+        step.emit(ev.SeatTaken, seat=step.state.seats[agent])
+    for hold in failed_holds:
+        step.emit(ev.HoldRenewed, **_about(step.state, hold))
 
 
 def time_holds(step: Step, message: ms.AgentQueued) -> None:
@@ -92,26 +202,23 @@ def time_holds(step: Step, message: ms.AgentQueued) -> None:
 
 
 def holds_due(step: Step) -> None:
-    """End the holds whose agents have not answered in time."""
-    for hold in step.state.holds:
-        due = step.state.due_of(hold)
-        if due is not None and due <= step.at:
-            run_out(step, hold)
-
-
-def run_out(step: Step, hold: AgentHold) -> None:
-    """End a hold whose agent has taken too long."""
-    why = f"no answer within {span(hold.seconds)}"
-    step.emit(ev.HoldEnded, why=why, ran_out=not hold.proposals, **_about(step.state, hold))
+    """Deal with the holds whose agents have not answered in time."""
+    state = step.state
+    late_holds = [hold for hold in state.holds if (due := state.due_of(hold)) is not None and due <= step.at]
+    for hold in late_holds:
+        why = f"no answer within {span(hold.seconds)}"
+        if hold.proposals:  # these are decided, so the agent has had its say
+            step.emit(ev.HoldEnded, why=why, **_about(state, hold))
+        else:
+            _fail(step, hold.agent, why, lambda each: _is_awaited(each) and each in late_holds)
 
 
 def _about(state: RunState, hold: AgentHold) -> dict[str, str | int]:
     return {"node": hold.node, "version": state.version, "agent": hold.agent, "event": hold.event}
 
 
-def _why_over(step: Step, hold: AgentHold) -> str:
+def _why_over(state: RunState, hold: AgentHold) -> str:
     """Why a hold ends; empty while it lasts."""
-    state = step.state
     if hold.agent not in state.seats:
         return "it was removed"
     if hold.node and hold.node not in state.nodes:
@@ -120,14 +227,24 @@ def _why_over(step: Step, hold: AgentHold) -> str:
         return "it was added again without holds"
     if state.is_under_review(hold):
         return ""
-    if (hold.agent in state.hooks or not hold.node) and not state.has_seen(hold):
+    if hold.question:
+        return _why_needless(state, hold)
+    is_called = hold.agent in state.hooks or not hold.node
+    if is_called and not state.has_seen(hold):
         return ""
     if hold.proposals:
         last = state.proposals[hold.proposals[-1]]
         return f"{last.id} is {last.state}"
     if not hold.node:
         return "it has no plan"
-    if hold.agent not in state.hooks:
-        return "it is no longer called"
-    has_failed = any(isinstance(event, ev.HooksSeen) and event.failure for event in step.events)
-    return "it has failed" if has_failed else "it proposes nothing"
+    return "it proposes nothing" if is_called else ""
+
+
+def _why_needless(state: RunState, hold: AgentHold) -> str:
+    """Why the owner need no longer decide on a failed hold; empty while they do."""
+    if not _waiting_nodes(state, hold):
+        return "none is left to run"
+    own_holds = (other for other in state.holds if (other.agent, other.node) == (hold.agent, hold.node))
+    if any(other.event > hold.event for other in own_holds):
+        return f"it gets newer news of {hold.node}"
+    return ""

@@ -29,7 +29,7 @@ class CasesOffer(NamedTuple):
         price: In dollars, if each case costs what it did, on both sides, and the bad ones are fixed. Replayed answers
             make a test cheaper. It costs more with a more expensive model, or if cases vary.
         unmarked: The tools without `@hx.tool` that the queue's agents have used. They really run.
-        note: Says that the price comes on top of the queue's budget; empty if the queue has none.
+        note: Says how much of the queue's budget tests may use; empty if the queue has none.
         shortfall: Says that the money may not be enough, and how to fund the test; empty if it is.
     """
 
@@ -92,12 +92,13 @@ def _describe_shortfall(
     call = f"lab.proposal({proposal!r}).test(cases={cases}, budget={enough})"
     fix = f"run hexdag-lab test {proposal} --cases {cases} --budget {enough}, or call {call}"
     if money == left and not may_fund(state, proposal, by, Fraction(enough)):
-        fix = f"first ask for more with lab.queue({state.run!r}).raise_budget(cost={ceil(enough - money)})"
+        increase = ceil(2 * (enough - money))  # tests may use only half of it
+        fix = f"first ask for more with lab.queue({state.run!r}).raise_budget(cost={increase})"
     return f"{text}, so it may leave cases unchecked. To fund it, {fix}."
 
 
 def budget_note(state: RunState) -> str:
-    """Tests leave the budget to real cases, so together they can cost twice as much."""
+    """Say who pays for a test; empty if the queue has no budget."""
     if state.budget is None or state.budget.cost is None:
         return ""
-    return "Tests are paid on top of the queue's budget."
+    return "Tests may use half of what is left of the queue's budget."

@@ -51,7 +51,7 @@ def on_report(step: Step, m: ms.CallsReported) -> None:
 def _too_many_unpriced(state: RunState, m: ms.CallsReported, source: CallSource) -> str:
     """Why an experiment may make no more model calls of unknown price; empty if it may."""
     ledger, terms = state.ledger, study_of(state).terms
-    new = [intent for intent in m.report.intents if amount_of(ledger, intent) is None and intent.id not in ledger.open]
+    new = [intent for intent in m.report.intents if amount_of(state, intent) is None and intent.id not in ledger.open]
     if not new or not terms.calls.run_calls:
         return ""
     under_way = sum(each.amount is None and each.source.account == source.account for each in ledger.open.values())

@@ -1,4 +1,4 @@
-"""Policies by name. Each has a deadline of ten minutes, after which it rejects."""
+"""Policies by name. Each rejects after ten minutes, with the exception in `policy_for_waiting_run`."""
 
 from __future__ import annotations
 
@@ -6,13 +6,13 @@ from collections.abc import Callable, Mapping
 from fractions import Fraction
 from typing import Any, Literal
 
-from hexdag_lab.core.votes.policy import Deadline, Policy, rules_in
+from hexdag_lab.core.votes.policy import Ballots, Both, Deadline, Electorate, Policy, rules_in
 
 from .earned_trust import EarnedTrust
-from .people import OWNER, HumanApproval, OwnerDecides, Owners, Veto
+from .people import OWNER, HumanApproval, OwnerDecides, Owners, PersonForRisk, Veto, opinion_of
 from .weights import Quorum, Supermajority
 
-_TEN_MINUTES = Deadline(600)
+_TEN_MINUTES = Deadline(600, waits_for_people=True)
 
 
 def solo() -> Policy:
@@ -69,3 +69,30 @@ def _policy_or_preset(value: object, argument: str) -> Policy:
     if isinstance(value, str) and value in PRESETS:
         return PRESETS[value]()
     raise ValueError(f"{argument} must be a policy or one of {', '.join(PRESETS)}, not {value!r}")
+
+
+def policy_for_waiting_run(policy: Policy, ballots: Ballots, electorate: Electorate) -> Policy:
+    """Return a named policy without its deadline if only people's votes are missing; otherwise the policy itself.
+
+    It is for a plan, or a proposal that holds nodes. If that expired, the run would go on without it, or fail."""
+    endless_policy = _without_deadline(policy)
+    missing_voters = opinion_of(endless_policy, ballots, electorate, electorate.opened_at).needs
+    silent_seats = [seat for seat in electorate.seats if seat.id not in ballots]
+    if any(not seat.human and seat.id in missing_voters for seat in silent_seats):
+        return policy
+    if any(seat.otherwise is not None for seat in silent_seats):  # a default vote is cast at the deadline
+        return policy
+    return endless_policy
+
+
+def _without_deadline(policy: Policy) -> Policy:
+    match policy:
+        case PersonForRisk():
+            return PersonForRisk(_without_deadline(policy.policy))
+        case Both():
+            return Both(tuple(part for part in policy.parts if not _waits_for_people(part)))
+    return policy
+
+
+def _waits_for_people(rule: Policy) -> bool:
+    return isinstance(rule, Deadline) and rule.waits_for_people

@@ -68,7 +68,9 @@ def watch(serve: Serve, tmp_path: Any) -> Any:
             run = lab.start(hx.Dag.of(*probes, hx.NodeSpec("report", report).after(*(one.name for one in probes))))
             until(lambda: len(run.state.holds) == count + 1)
             have_ended.set()
-            run.wait(3 * PATIENCE)
+            for question in run.wait_for_inbox(3 * PATIENCE):  # after a failure
+                question.answer(lab.owner, "go on")
+            run.wait(PATIENCE)
             return run, [request.prompt for request in endpoint.asked[1:]]
 
         yield watch
@@ -131,7 +133,7 @@ def test_a_model_that_repeats_its_full_answer_adds_the_work_once(watch: Any) -> 
 def test_a_failure_of_that_call_is_one_failure(watch: Any) -> None:
     with pytest.warns(UserWarning, match="scout failed to propose"):
         run, prompts = watch(4, lambda prompt: Misbehaviour(status=401))
-    assert (len(prompts), run.state.suspended) == (1, {})
+    assert (len(prompts), len(run.questions), run.state.suspended) == (1, 1, {})
 
 
 def test_a_failure_is_no_longer_shown_after_a_valid_answer_without_steps(serve: Serve) -> None:
@@ -139,6 +141,8 @@ def test_a_failure_is_no_longer_shown_after_a_valid_answer_without_steps(serve: 
     with hx.Lab(pool="inline", store="memory://", catalog=hx.Catalog(inspect)) as lab:
         lab.add_agent(hx.LLMAgent("scout", model="m", url=endpoint.url, votes=False, watches="probe_*"))
         run = lab.start(hx.Dag.of(hx.NodeSpec("probe_0", probe), hx.NodeSpec("probe_1", probe).after("probe_0")))
+        (question,) = run.wait_for_inbox(PATIENCE)
+        question.answer(lab.owner, "go on")
         run.wait(PATIENCE)
         assert [happened(request.prompt) for request in endpoint.asked] == [["probe_0"], ["probe_1"]]
         assert not run.state.discussion.failures

@@ -91,13 +91,13 @@ def ask(study: Study, route: ModelRoute, question: str) -> str:
 
 def _affordable_tokens(study: Study, route: ModelRoute, question: str) -> int:
     """Return the longest answer that the money allows. A call that is refused would end the search."""
-    ledger = study.feed.state.ledger
+    state = study.feed.state
     left = _money_left(study)
     prompt_tokens = len(json.dumps(question)) + BODY_BYTES
     for limit in ANSWER_LIMITS:
-        price = price_of(ledger.models, route.address, route.model, TokenUsage(prompt_tokens, limit))
+        price = price_of(state.ledger.models, route.address, route.model, TokenUsage(prompt_tokens, limit))
         intent = CallIntent("", route.model, urlsplit(route.address).netloc, price, most_tokens=(prompt_tokens, limit))
-        if (amount_of(ledger, intent) or FREE) <= left:
+        if (amount_of(state, intent) or FREE) <= left:
             return limit
     return ANSWER_LIMITS[-1]
 
