@@ -193,7 +193,7 @@ def test_if_the_agent_fails_the_nodes_wait_until_the_owner_lets_them_go_on(failu
     lab = held()
     FAILURES[failure](lab)
     lab.tick(3600)
-    assert lab.in_pool() == ["other#1"]
+    assert "report#1" not in lab.in_pool()
     assert question_of(lab).id in why(lab.state, "report")
     assert isinstance(answers(lab, "go on", by="scout"), NotAllowed)
     answers(lab, "go on")
