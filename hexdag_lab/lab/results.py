@@ -36,7 +36,7 @@ from hexdag_lab.core.machine.explain.goal import has_missed_goal, unmet_goal
 from hexdag_lab.core.machine.explain.lost_notes import lost_note_warnings
 from hexdag_lab.core.machine.explain.notes import unread_notes
 from hexdag_lab.core.machine.explain.outdated import why_outdated
-from hexdag_lab.core.machine.explain.turns import failed_agents, lapsed_holds, lost_work, why_no_plan
+from hexdag_lab.core.machine.explain.turns import failed_agents, lost_work, why_no_plan
 from hexdag_lab.core.machine.queues.listing import has_only_count, is_listing
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.run import SETTLED, Failure, NodeRecord, NodeState, RunStatus
@@ -184,7 +184,7 @@ def results_or_raise(connection: Connection, view: RunView) -> dict[str, Any]:
 def _warn_of_loose_ends(view: RunView) -> None:
     """Warn of approved changes that were never applied, failed agents, holds that ran out, and unread notes."""
     state = view.state
-    for text in (*lost_work(state), *failed_agents(state).values(), *lapsed_holds(state), *unread_notes(state)):
+    for text in (*lost_work(state), *failed_agents(state).values(), *unread_notes(state)):
         warn_user(f"run {view.id}: {text}", UserWarning)
 
 

@@ -285,6 +285,13 @@ def _take_seat(step: Step, m: ms.Join) -> None:
         holding.take_back_ahead(step, m.seat)
         step.take_back(queued_with_old_agent(step.state, m.seat.id), f"{m.seat.id} was added again")
         turns.ask_late_planner(step, m.seat)
+    if m.seat.holds and m.seat.hooks is not None:  # whoever adds a failed watcher again has probably mended it
+        holding.ask_again(step, m.seat.id)
+
+
+def _answer(step: Step, m: ms.AnswerQuestion) -> None:
+    questions.answer(step, m)
+    holding.follow_answer(step, m.question)
 
 
 def _leave(step: Step, m: ms.Leave) -> None:
@@ -467,7 +474,7 @@ _HANDLERS: Mapping[type, Handler] = {
     ms.Resume: _resume,
     ms.Finish: _finish,
     ms.Want: lost_results.want,
-    ms.AnswerQuestion: questions.answer,
+    ms.AnswerQuestion: _answer,
     ms.TellAgent: turns.tell,
     ms.Replied: turns.replied,
     ms.RecordGoalCheck: goal_checks.record_check,

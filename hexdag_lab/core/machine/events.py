@@ -474,8 +474,20 @@ class HoldAnswered(_OfHold):
 
 
 @record
+class HoldFailed(_OfHold):
+    """The agent has given no answer. The nodes wait until the owner has answered `question`."""
+
+    question: str
+
+
+@record
+class HoldRenewed(_OfHold):
+    """The agent is shown `event` again, under this event's seq, by which the hold is known from now on."""
+
+
+@record
 class HoldEnded(_OfHold):
-    """The nodes below a node no longer wait for an agent. `ran_out`: it has not answered in time."""
+    """The nodes below a node no longer wait for an agent. Only release 0.11 and earlier set `ran_out`."""
 
     why: str
     ran_out: bool = field(default=False, kw_only=True)
@@ -1148,6 +1160,7 @@ AnyEvent = (
     | EvaluationsDropped | ResultsPruned | ControlEnded | ExperimentDiscarded | ExperimenterPaused | StudyExtended
     | CaseJobChanged | CaseTestCharged | CaseTested | CaseTestEnded | CaseTestStarted
     | JournalRepaired | NoteMissed | NotesRead | CallSkipped
+    | HoldFailed | HoldRenewed
     | HoldBegan | HoldAnswered | HoldEnded | HoldsPaused | HoldsResumed | TurnBegan | TurnEnded | GoalChecked
     | SpendingAllowed | SpendingExpected | SpendingHeld | TrialProgressed | VoterAdded | VotersAskedAgain
     | CallReferred | ChangeReferred | RequestReplaced | RulesChanged | VoteHandedOver
@@ -1160,7 +1173,7 @@ AnyEvent = (
 
 #: internal bookkeeping: agents' hooks are not called for these
 UNHOOKED = (
-    CaseJobChanged, CaseTestCharged, CaseTested, OutcomeRecorded, HoldsPaused, HoldsResumed,
+    CaseJobChanged, CaseTestCharged, CaseTested, OutcomeRecorded, HoldFailed, HoldsPaused, HoldsResumed,
     GoalChecked, JournalRepaired, NoteMissed, NotesRead, CallSkipped,
     ShardChanged, SpendingAllowed, SpendingExpected, SpendingHeld, TrialProgressed, TurnBegan, TurnEnded,
     ActionAdopted, CasesMatched, ItemsReturned, KeysRenamed, MatchClosed, CaseRated, CasesChecked, ChecksSet,

@@ -898,7 +898,7 @@ class HooksReturned(_Sent):
     failure: str = ""
     broke: bool = False
     overlaps: bool = field(default=False, kw_only=True)
-    timed_out: bool = field(default=False, kw_only=True)
+    timed_out: bool = field(default=False, kw_only=True)  #: unused; an inbox of release 0.11 may still have it
     answered: bool = field(default=False, kw_only=True)  # as in `HooksSeen`
 
 
