@@ -232,7 +232,7 @@ export function ToolCalls({ card, calls, acts }: Props) {
           acts={acts}
           reminder={ticks || (!isCallInSight && !isList && !list.alone) ? reminderOf(calls.tool, chosen) : ""}
           scope={isForAll ? scope : ""}
-          picked={isForAll && hasPicker && list.hasPicked ? offered.find((row) => list.picked.includes(row)) : undefined}
+          picked={isForAll && hasPicker && list.hasPicked ? list.picked.find(isAllowed) : undefined}
           isReplaced={list.isReplaced || wasEditing}
           onVoted={() => list.answerAlone("")}
         >

@@ -32,7 +32,7 @@ function withSavedVotes(parts: ShownParts): ShownParts {
     return { ...card, ...calls, ...(isSaved && { waits: SAVED, needs_you: false, is_due: false, has_voted: true }) };
   };
   const decisions = (parts.decisions as CardData[] | undefined)?.map(marked);
-  if (decisions) shown.decisions = decisions;
+  if (decisions) shown.decisions = decisions.map((card) => ({ ...card }));
   if (decide) shown.decide = { ...decide, cards: (decide["cards"] as CardData[]).map(marked) };
   if (review?.card) shown.review = { ...review, card: marked(review.card) };
   const isDue = questions.length > 0 || decisions?.some((card) => card.needs_you && card.is_due);
