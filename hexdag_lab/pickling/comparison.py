@@ -55,11 +55,11 @@ class Fact(NamedTuple):
 
     "state" is a plain attribute of a global that is built again. `shown` is for messages, and `digest` is compared.
     `source` is the environment variable that has a model's name or an address. For "imported", it is a module: see
-    `module_addresses`."""
+    `module_addresses`. A "seed" is that of the module `variable`: see `generators`."""
 
     variable: str
     path: str
-    kind: Literal["tool", "model", "address", "state", "imported"]
+    kind: Literal["tool", "model", "address", "state", "imported", "seed"]
     shown: str
     digest: str
     source: str = ""

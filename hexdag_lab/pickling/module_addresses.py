@@ -100,10 +100,10 @@ def _shown(address: str) -> str:
 
 
 class AddressWatch:
-    """Warns of each variable with another address, as soon as this worker has imported its module."""
+    """Reports each variable with another address, as soon as this worker has imported its module."""
 
-    def __init__(self, warn: Callable[[str], None]) -> None:
-        self._warn = warn
+    def __init__(self, report: Callable[[str], None]) -> None:
+        self._report = report
         self._expected: dict[tuple[str, str], list[Fact]] = {}  # by module and variable
         self._sent: sent_modules.SentModules | None = None
 
@@ -114,18 +114,23 @@ class AddressWatch:
             self._expected.setdefault((fact.source, fact.variable), []).append(fact)
         self.compare()
 
-    def compare(self) -> None:
-        """Compare the variables of the modules that are imported by now, each once."""
+    def expect_unimported(self, facts: Iterable[Fact]) -> None:
+        """Like `expect`, for code that has run before, and may have changed the modules that it has imported."""
+        self.expect(fact for fact in facts if fact.kind == "imported" and fact.source not in sys.modules)
+
+    def compare(self, only: str = "") -> None:
+        """Compare the variables of the modules that are imported by now, or `only` of one, until they have passed."""
         for module, variable in list(self._expected):
             imported = self._sent.loaded if self._sent and module in self._sent.files else sys.modules
             names = getattr(imported.get(module), "__dict__", {})
-            if variable not in names:
+            if variable not in names or only not in ("", module):
                 continue
             here = {fact.path: fact for fact in _addresses_in(module, variable, names[variable])}
-            for fact in self._expected.pop((module, variable), ()):
+            for fact in self._expected.get((module, variable), ()):
                 if here.get(fact.path, fact).digest != fact.digest:  # an empty address is no difference
-                    self._warn(_describe(fact, here[fact.path]))
+                    self._report(_describe(fact, here[fact.path]))
                     break
+            self._expected.pop((module, variable), None)
 
 
 def _describe(original: Fact, found: Fact) -> str:

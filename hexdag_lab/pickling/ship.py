@@ -63,7 +63,16 @@ from hexdag_lab.core.dag.code.signature.params import as_given, objects_in
 from hexdag_lab.core.dag.node import Node, NodeSpec
 from hexdag_lab.core.studies import node_prompts
 
-from . import clients, context_variables, encrypted_code, limiters, module_files, named_variables, sent_modules
+from . import (
+    clients,
+    context_variables,
+    encrypted_code,
+    generators,
+    limiters,
+    module_files,
+    named_variables,
+    sent_modules,
+)
 from .comparison import Fact, compare, facts_of
 from .conversations import count_messages
 from .global_objects import ObjectPart
@@ -115,6 +124,7 @@ class LoadedCode(NamedTuple):
     setup: Callable[[], Any] | None = None
     unchecked: Sequence[Fact] = ()  # of a copy that no attempt has loaded; they stay with it if it is packed again
     messages: int | None = None  #: how many its globals had at first, if it has a client
+    seeds: generators.Seeds = MappingProxyType({})  #: those that were set when it was packed
 
     def with_classes(self, classes: Mapping[tuple[str, str], type]) -> LoadedCode:
         """The same with more classes of parameters. Where the code has brought a copy of one, that is taken."""
@@ -254,6 +264,20 @@ def facts_in(data: bytes) -> list[Fact]:
     """What the globals of packed code were like when it was packed."""
     text = _last_appendix(data, _FACTS, _traits_text(data)[1])[0]
     return [Fact(*row) for row in json.loads(text)] if text else []
+
+
+def seeds_in(data: bytes) -> generators.Seeds:
+    return {fact.variable: fact.digest for fact in facts_in(data) if fact.kind == "seed"}
+
+
+def has_present_seeds(data: bytes) -> bool:
+    """Whether code would get the same seeds if it were packed now."""
+    return seeds_in(data) == _present_seeds(data, module_files.loads(modules_in(data)))
+
+
+def _present_seeds(code: bytes, files: Mapping[str, module_files.ModuleFile]) -> generators.Seeds:
+    mentions_random = b"random" in code or any("random" in file.text for file in files.values())
+    return generators.present_seeds(with_random=mentions_random)
 
 
 def replace_texts(data: bytes, texts: node_prompts.NewTexts, found: set[str]) -> bytes:
@@ -474,6 +498,7 @@ class _Loaded:
                     parameters=parameters_of(found.fn),
                     has_safe_points=has_safe_points(found.fn),
                     brought=classes,
+                    seeds=seeds_in(data),
                     unchecked=facts if run is None else (),
                     messages=None if traits_of(data) is None else count_messages(found.fn),
                 )
@@ -529,7 +554,7 @@ def _is_loaded_afresh(cached: LoadedCode, data: bytes) -> bool:
 def _compare_with_original(loaded: LoadedCode, facts: Sequence[Fact], run: RunCode) -> None:
     if run.addresses is not None:
         run.addresses.expect(fact for fact in facts if fact.kind == "imported")
-    facts = [fact for fact in facts if fact.kind != "imported"]
+    facts = [fact for fact in facts if fact.kind not in ("imported", "seed")]
     if run.stand_in is not None:  # a sandbox gets no server
         facts = [fact for fact in facts if fact.kind != "address"]
     if facts:
@@ -576,7 +601,7 @@ class _Pickler(Pickler):
             return named
         if (as_client := self._reduced_client(obj)) is not None:
             return as_client
-        if (rebuilt := limiters.reduced(obj) or context_variables.reduced(obj)) is not None:
+        if (rebuilt := limiters.reduced(obj) or context_variables.reduced(obj) or generators.reduced(obj)) is not None:
             return rebuilt
         if _is_retrying(obj):  # its thread-local statistics cannot be pickled
             state = {name: part for name, part in vars(obj).items() if name != "_local"}
@@ -784,8 +809,10 @@ def _pickled(
     if pickler.has_objects:
         rebuilt = {id(recipe.client) for recipe in pickler.rebuilt}
         rows += facts_of(value, setup, partial(_is_copied, modules, reading.left_out, pickler.by_name.ids), rebuilt)
+    code = buffer.getvalue()
+    rows += [Fact(module, "", "seed", "", seed) for module, seed in _present_seeds(code, files).items()]
     facts = _appendix(json.dumps(rows).encode() if rows else b"", _FACTS)
-    return buffer.getvalue() + facts + about_clients + _appendix(module_files.dumps(files), _MODULES)
+    return code + facts + about_clients + _appendix(module_files.dumps(files), _MODULES)
 
 
 def _is_copied(

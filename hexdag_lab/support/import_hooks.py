@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Container, Sequence
+from collections.abc import Callable, Container, Iterator, Sequence
+from contextlib import contextmanager
 from importlib import import_module
 from importlib.machinery import ModuleSpec
 from types import ModuleType
@@ -25,6 +26,17 @@ def after_import(name: str, patch: Callable[[ModuleType], None]) -> None:
 def after_imports(names: Container[str], patch: Callable[[ModuleType], None]) -> None:
     """Like `after_import`, for a set of modules that may grow."""
     sys.meta_path.insert(0, _PatchOnImport(names, patch))
+
+
+@contextmanager
+def watching_imports(names: Container[str], patch: Callable[[ModuleType], None]) -> Iterator[None]:
+    """Like `after_imports`, for the imports in this block."""
+    finder = _PatchOnImport(names, patch)
+    sys.meta_path.insert(0, finder)
+    try:
+        yield
+    finally:
+        sys.meta_path.remove(finder)
 
 
 class _PatchOnImport:

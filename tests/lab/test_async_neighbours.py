@@ -6,7 +6,6 @@ import asyncio
 import fcntl
 import random
 import sqlite3
-import warnings
 from asyncio import all_tasks
 from contextlib import closing, contextmanager
 from pathlib import Path
@@ -126,19 +125,6 @@ def test_each_node_gets_the_numbers_of_its_own_seed(one_slot):
 
     expected = [[random.Random(seed).random(), np.random.RandomState(seed).rand()] for seed in range(NODES)]
     assert results_of(one_slot, draws) == expected
-
-
-def test_a_node_with_a_generator_of_its_own_is_not_blamed_for_the_draws_of_a_library(one_slot):
-    async def draws(number: int = 0):
-        from email.utils import make_msgid
-
-        make_msgid(domain="example")  # it draws from the global generator, as an SDK does
-        return random.Random(number).random()
-
-    with warnings.catch_warnings(record=True) as warned:
-        warnings.simplefilter("always")
-        results_of(one_slot, draws)
-    assert not [one for one in warned if "global generator" in str(one.message)]
 
 
 def test_a_node_that_fails_after_it_was_blocked_says_where_and_what_helps(one_slot, tmp_path):

@@ -83,10 +83,18 @@ def refund(amount: int) -> str:
     return "paid"
 
 
-def test_a_fork_says_that_it_does_not_know_of_a_persons_no(lab: hx.Lab) -> None:
-    run = lab.start(hx.Dag.of(hx.NodeSpec("solve", lambda: str(refund(900)))))
+def test_in_a_fork_and_in_its_fork_a_call_that_a_person_has_rejected_goes_to_a_person(lab: hx.Lab) -> None:
+    def solve(limit: int) -> str:
+        return str(hx.tool(refund.__wrapped__, approve=lambda amount: amount > limit)(900))
+
+    run = lab.start(hx.Dag.of(solve), inputs={"limit": 50})
     [call] = run.wait_for_inbox(30)
     call.vote("dana", "reject", "fraud")
     run.wait(30)
-    with pytest.warns(UserWarning, match="a person has rejected a call of refund in solve"):
-        run.fork()
+    fork = run.fork().fork(inputs={"limit": 1000})
+    [call] = fork.wait_for_inbox(30)
+    shown = fork.state.proposals[call.id].call
+    assert (shown.earlier_no, bool(shown.needs_person)) == (f"dana said no: fraud (in run {run.id})", True)
+    call.vote("dana", "approve")
+    assert fork.wait(30)["solve"] == "paid"
+    assert not fork.fork().state.steps.inherited_noes

@@ -10,7 +10,6 @@ import warnings
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from random import uniform
 from types import ModuleType, SimpleNamespace
 from typing import Any
 
@@ -246,85 +245,15 @@ def test_no_run_sees_what_another_did_to_its_globals(own):
     assert first.wait(60)["count"] == result(own, count) == result(own, count) == [1, 1]
 
 
-class TestGenerators:
-    def test_a_node_that_draws_from_a_global_generator_is_told_once(self, either):
-        rng = np.random.default_rng(7)
-        config = {"dice": random.Random(7)}
+class TestNotices:
+    def test_a_warning_also_comes_if_nobody_waits(self, lab):
+        def refund():
+            raise AssertionError("it must not run")
 
-        def noise():
-            return rng.normal()
-
-        def roll():
-            return config["dice"].random()
-
-        def imported():
-            return uniform(0, 1)
-
-        first, second, third = warned(either, noise, roll, noise, imported)
-        assert "`uniform`" in third
-        assert "'noise' draws from the global random generator `rng`" in first
-        assert "default_rng(42)" in first
-        assert "`config['dice']`" in second
-
-    def test_a_node_that_relies_on_a_seed_outside_of_it_is_told_once(self, either):
-        def with_numpy():
-            return np.random.rand()
-
-        def with_random():
-            return random.random()
-
-        np.random.seed(42)
-        random.seed(42)
-        first, second = warned(either, with_numpy, with_random, with_numpy)
-        assert "np.random.seed()" in first
-        assert " random.seed()" in second
-
-    def test_nothing_is_said_of_numpy_if_the_program_has_set_no_seed(self, either):
-        def unseeded():
-            return np.random.rand()
-
-        assert warned(either, unseeded) == []
-
-    def test_nothing_is_said_of_nodes_that_seed_their_own(self, either):
-        rng = np.random.default_rng(7)
-
-        def seeds():
-            np.random.seed(1)
-            random.seed(1)
-            return np.random.rand() + random.random()
-
-        def makes():
-            return np.random.default_rng(1).random() + random.Random(1).random()
-
-        def only_reaches():
-            return type(rng).__name__
-
-        np.random.seed(42)
-        random.seed(42)
-        assert warned(either, seeds, makes, only_reaches, seeds) == []
-
-    @pytest.mark.dask
-    @pytest.mark.slow
-    def test_a_library_that_draws_is_found_unless_it_has_a_random_state(self, own):
-        def given():
-            import pandas as pd
-
-            return pd.Series(range(9)).sample(2, random_state=0).tolist()
-
-        def not_given():
-            import pandas as pd
-
-            return pd.Series(range(9)).sample(2).tolist()
-
-        np.random.seed(42)
-        (said,) = warned(own, given, not_given)
-        assert "'not_given'" in said
-
-    def test_the_warning_also_comes_if_nobody_waits(self, lab):
-        rng = np.random.default_rng(7)
+        failing = hx.tool(refund, dry_run=refund)
         with warnings.catch_warnings(record=True, action="always") as caught:
-            lab.start(hx.Dag.of(hx.node(lambda: rng.random(), name="noise")))
-            until(lambda: any("`rng`" in str(warning.message) for warning in caught))
+            lab.start(hx.Dag.of(hx.node(lambda: failing(), name="solve")), dry_run=True)
+            until(lambda: any("the dry_run= of refund" in str(warning.message) for warning in caught))
 
 
 @pytest.mark.dask

@@ -19,6 +19,7 @@ from hexdag_lab.core.machine.evolve import evolve
 from hexdag_lab.core.machine.execution import attempts
 from hexdag_lab.core.machine.explain import forgotten_actions
 from hexdag_lab.core.machine.explain.notes import status_of_note
+from hexdag_lab.core.machine.questions.questions import answered
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.steps import evolve_restarts, note_restarts
 from hexdag_lab.core.runs.run import NodeRecord
@@ -209,12 +210,23 @@ def check_actions(world):
         assert any(f"{node} has ended" in text and tool in text for text in warnings), f"{node} forgets {tool}"
 
 
+def check_effects(world):
+    """After a note, a node that has had its effects starts only once a person has said so."""
+    before = RunState()
+    for event, state in with_states(world.events):
+        if isinstance(event, ev.NodeStarted) and (restarts := before.steps.note_restarts.get(event.node)):
+            answers = [question.value for question in answered(before, event.node)]
+            assert not restarts.repeat_due or '"run it again"' in answers, f"{event.node} repeats its effects"
+        before = state
+
+
 def simulate(seed, *, stops=False):
     world = NotedWorld(seed, stops=stops)
     world.run()
     check_results(world)
     check_bills(world)
     check_actions(world)
+    check_effects(world)
     return world
 
 

@@ -111,37 +111,34 @@ def test_a_host_and_its_path_are_matched_whole(host, url, is_allowed):
     assert dry_run_of(True, [host]).allows(url) == is_allowed
 
 
-def sent_writes(run, item):
-    return [step.name for step in run.steps("work", item=item) if step.is_sent]
-
-
 @pytest.mark.parametrize("library", ["urllib", "urllib3", "http.client", "aiohttp", "smtplib"])
-def test_a_write_by_another_library_goes_out_and_is_named_once(lab, library):
+def test_a_write_by_another_library_is_refused(lab, library):
     @hx.node(each="urls")
     def work(url):
-        return [send(library, url), send(library, url)]
+        with suppress(Exception):
+            send(library, url)
 
     with serving(library) as server:
         run = draft(lab, work, urls={"a": f"{server.url}/refunds"})
         result(run)
     name = f"MAIL {server.host}" if library == "smtplib" else f"POST {server.host}/refunds"
-    assert (len(server.seen), sent_writes(run, "a"), refusals(run, "a")) == (2, [name], [])
-    assert repr(run.log("work")).count("has really sent") == 1
+    assert (len(server.seen), refusals(run, "a")) == (0, [name])
 
 
 @pytest.mark.parametrize("call", ACTING_CALLS)
-def test_a_model_call_that_makes_the_provider_act_goes_out_and_is_named(lab, call):
+def test_a_model_call_that_makes_the_provider_act_is_refused(lab, call):
     path, body = ACTING_CALLS[call]
 
     @hx.node(each="urls")
     def work(url):
-        return send("requests", url + path, body=body)
+        with suppress(Exception):
+            send("requests", url + path, body=body)
 
     with serving() as server:
         run = draft(lab, work, urls={"a": server.url})
         result(run)
-    (name,) = sent_writes(run, "a")
-    assert (len(server.seen), name.split()[-1]) == (1, "conversation" if call == "conversation" else "shop")
+    (name,) = refusals(run, "a")
+    assert (len(server.seen), name.split()[-1]) == (0, "conversation" if call == "conversation" else "shop")
 
 
 def test_a_stand_in_cannot_write(lab, shop):

@@ -1,4 +1,4 @@
-"""`wait()` warns once of each action or effect that the results do not account for, and of nothing else."""
+"""`wait()` warns once of each action that the results do not account for. A note asks before it repeats effects."""
 
 import warnings
 from contextlib import suppress
@@ -134,21 +134,63 @@ def publish(work, book):
     note(book, work)
 
 
-def test_each_note_that_repeats_the_effects_of_a_running_or_an_ended_node_is_named_once(any_lab, book):
+@pytest.mark.parametrize(("answer", "done"), [("run it again", ["[]", "['A']", "1"]), ("keep its result", ["[]", "0"])])
+def test_a_person_is_asked_before_a_node_with_effects_runs_again_for_a_note_it_has_missed(any_lab, book, answer, done):
     @hx.node(effects=True)
     def work(book):
-        note(book, notes())
+        note(book, read := notes())
         pass_gate(book)
+        return len(read)
 
     run = start(any_lab, work, publish, book=book)
     until(lambda: lines(book))
     run.steer("work", "A")
     open_gate(book)
-    assert warnings_of(run) == ["the note of v2 has made work run again"]
+    request(any_lab).answer(ME, answer)
+    warnings_of(run)
+    assert lines(book) == done
+
+
+@pytest.mark.parametrize("each", [None, "work"])
+def test_each_note_asks_before_it_repeats_the_effects_below_also_after_a_restart(restartable, book, each):
+    @hx.node(effects=True, each=each)
+    def publish(work, book):
+        note(book, "sent")
+        return work
+
+    run = noted(restartable.lab, hx.NodeSpec("work", lambda: [len(notes())]), publish, book=book)
+    request(restartable.lab)
+    run = restartable.restart(run)
+    request(restartable.lab).answer(ME, "keep its result")
+    assert (dict(run.wait(PATIENCE)), len(lines(book))) == ({"work": [1], "publish": [0]}, 1)
     run.steer("work", "B")
-    assert warnings_of(run) == ["the note of v3 has made publish run again", "the note of v3 has made work run again"]
-    run.rerun("publish")
-    assert warnings_of(run) == []
+    request(restartable.lab).answer(ME, "run it again")
+    assert (run.wait(PATIENCE)["publish"], len(lines(book))) == ([2], 2)
+
+
+def test_a_node_with_effects_that_has_failed_can_be_skipped_after_a_note(lab, book):
+    @hx.node(effects=True)
+    def publish(work, book):
+        note(book, work)
+        raise OSError("no answer")
+
+    run = noted(lab, hx.NodeSpec("work", notes), publish, book=book)
+    request(lab).answer(ME, "skip it")
+    run.wait(PATIENCE)
+    assert (run.view.node("publish").state, len(lines(book))) == ("SKIPPED", 1)
+
+
+def test_a_trial_skips_a_node_with_effects_and_a_yes_runs_it(lab, book):
+    lab.add_agent(hx.Agent("scout", role="executor"))
+    run = start(lab, hx.NodeSpec("work", lambda book: 1), book=book)
+    run.wait(PATIENCE)
+    change = run.propose(run.dag.add_node(publish), by="scout")
+    change.try_out(by=ME)
+    until(lambda: run.state.trials[change.id].over)
+    assert (run.state.trials[change.id].nodes["publish"].state, lines(book)) == ("SKIPPED", [])
+    change.vote(ME, "approve")
+    run.wait(PATIENCE)
+    assert lines(book) == ["1"]
 
 
 def test_a_node_with_effects_that_reads_its_note_in_time_gets_no_warning(lab, book):
@@ -171,7 +213,7 @@ def test_the_form_and_the_card_of_a_note_name_the_nodes_at_risk(lab, book):
     run = start(lab, work, publish, book=book)
     run.wait(PATIENCE)
     effects, actions = risks_of_note(run.state, "work")
-    assert ("run publish again" in effects, "work has called wire" in actions) == (True, True)
+    assert ("runs publish again" in effects, "work has called wire" in actions) == (True, True)
     proposal = run.steer("work", "Stop", by="sam")
     (alert,) = (
         each for each in CardOutline(run.state, run.state.proposals[proposal.id]).alerts if each["kind"] == "note"

@@ -8,7 +8,7 @@ from hexdag_lab.views.model.decision import decision
 from hexdag_lab.views.model.finding import finding_of
 from tests.agents.conftest import NEEDS_MODELS
 from tests.agents.conftest import serve as serve
-from tests.agents.llm.working.clerks import LOG, MAIL, NOTED, PAY, Desk, refund, requests, told
+from tests.agents.llm.working.clerks import LOG, MAIL, NOTED, PAY, Desk, clerk, refund, requests, told
 
 
 def work():
@@ -134,3 +134,32 @@ def test_a_removal_withdraws_the_request_that_the_note_has_led_to_and_the_screen
     run.remove_notes("refund")
     assert run.wait(120)["refund"] == "Nothing is left to do."
     assert (request.state, desk.begun) == ("WITHDRAWN", ["pay"])
+
+
+@NEEDS_MODELS
+@pytest.mark.parametrize("kind", ["map", "fork"])
+@pytest.mark.filterwarnings("error:.*has ended without")
+def test_an_agent_in_a_map_or_a_fork_is_told_of_its_actions_after_each_note(lab, serve, desk, kind):
+    def model(prompt):
+        if NOTED not in prompt:
+            return "Paid." if "PAY" in prompt else PAY
+        return f"Told {prompt.count('pay() returned PAY')} time." if "LOG" in prompt else LOG
+
+    @hx.node(each="tickets", agent="clerk", name="refund")
+    def for_each(ticket) -> str:
+        """Refund the ticket."""
+
+    endpoint = serve(model)
+    if kind == "map":
+        lab.add_agent(clerk(endpoint, desk.tools()))
+        run = lab.start(hx.Dag.of(for_each), inputs={"tickets": {"T1": "a", "T2": "b"}})
+    else:
+        run = refund(lab, endpoint, desk.tools())
+    run.wait(120)
+    run = run if kind == "map" else run.fork()
+    for text in ("Log it too", "Be brief"):
+        run.steer("refund", text).wait(120)
+        results = run.wait(120)["refund"]
+        answers = list(results.values()) if kind == "map" else [results]
+        assert set(answers) == {"Told 1 time."}
+    assert sorted(desk.begun) == sorted(["log", "pay"] * len(answers))

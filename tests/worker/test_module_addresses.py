@@ -64,8 +64,13 @@ def test_another_address_is_named_without_its_password(warnings_after, module, c
     assert "hunter2" not in "".join(warnings)
 
 
+WHERE = """
+def where():
+    with open("used", "a") as used:
+        used.write(it().get_bind().url.database)
+    return it().get_bind().url.database
+"""
 PROGRAM = """
-import warnings
 import hexdag_lab as hx
 import own_shop
 
@@ -90,22 +95,21 @@ def advised(ticket):
 if __name__ == "__main__":
     with hx.Lab(workers=1) as lab:
         for node in (advised, NODE):
-            with warnings.catch_warnings(record=True) as caught:
-                warnings.simplefilter("always")
-                desk = lab.queue(node.name, hx.Dag.of(node))
-                desk.add({"T1": 1})
-                results = desk.wait(120)[node.name]
-                print(results, [str(one.message)[:4] for one in caught if one.category is UserWarning])
+            try:
+                print(lab.start(hx.Dag.of(node), inputs={"tickets": {"T1": 1}}).wait(120)[node.name])
+            except hx.RunFailed as error:
+                print("`it` of the module own_shop" in str(error))
 """
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("node", ["solve", "solve_later"])
-def test_a_queue_warns_and_the_advice_works(tmp_path, node):
-    (tmp_path / "own_shop.py").write_text(SESSION + "def where(): return it().get_bind().url.database")
+def test_another_address_fails_a_node_before_it_is_used_and_the_advice_works(tmp_path, node):
+    (tmp_path / "own_shop.py").write_text(SESSION + WHERE)
     (tmp_path / "desk.py").write_text(PROGRAM.replace("NODE", node))
     done = subprocess.run([sys.executable, "desk.py"], cwd=tmp_path, capture_output=True, text=True, check=True)
-    assert done.stdout.splitlines() == ["{'T1': 'staging.db'} []", "{'T1': 'live.db'} ['`it`']"]
+    assert done.stdout.splitlines() == ["{'T1': 'staging.db'}", "True"]
+    assert (tmp_path / "used").read_text() == "staging.db"
 
 
 @pytest.fixture

@@ -1,4 +1,4 @@
-"""A map warns if items that run at once change one global object. Counters and caches stay quiet."""
+"""A map fails if items that run at once change one global object. Counters and caches stay quiet."""
 
 import warnings
 
@@ -43,11 +43,9 @@ def warnings_of(monkeypatch, tmp_path):
         "self.state['task'] = task",
     ],
 )
-def test_items_that_change_one_object_get_a_warning_with_its_name(warnings_of, change):
-    [warning] = warnings_of(change)
-    assert "`agent`" in warning
-    assert "actions may be repeated or missed" in warning
-    assert "see each other's conversation" in warning
+def test_items_that_change_one_object_fail_with_its_name_and_none_keeps_a_result(warnings_of, change):
+    with pytest.raises(hx.RunFailed, match=r"share `agent`.*inside the function.*3 of 3 items"):
+        warnings_of(change, on_error=lambda failure: "rescued")
 
 
 @pytest.mark.parametrize(

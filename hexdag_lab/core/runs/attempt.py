@@ -143,6 +143,10 @@ class Task(NamedTuple):
     # -- A task in words
     briefing: Briefing | None = None
 
+    # -- A node: how often it was rerun, and has failed since. With a seed, each such pass draws other numbers
+    reruns: int = 0
+    failures: int = 0
+
     @property
     def id(self) -> AttemptId:
         """Identifies the attempt, in the pool and in its reports."""

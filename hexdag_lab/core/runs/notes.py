@@ -12,6 +12,8 @@ from typing import NamedTuple
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.notes import NodeNote, NoteChange
 
+from .value import ValueRef
+
 
 class FirstReading(NamedTuple):
     """Where a note was first read: the number of the look, and the step that came next, counted from 1."""
@@ -52,14 +54,22 @@ class Looks(NamedTuple):
         return self.first(max(self.reached - 1, 0))
 
 
+class TakenAction(NamedTuple):
+    """A finished action, of which an `LLMAgent` is told at the start of a new conversation."""
+
+    scope: str  #: that of its item; empty for a node that is no map
+    call: str
+    result: ValueRef | None = None  #: None: only the call is told
+
+
 class NodeNotes(NamedTuple):
     """The notes of a node, the oldest first, and its looks."""
 
     given: tuple[NodeNote, ...] = ()
     looks: FrozenDict[Looks] = FrozenDict()  #: by scope. All items of a map count as the node itself, which is ""
     is_outdated: bool = False  #: the node was edited or rerun, so its next attempt replays no look
-    #: The actions that it had begun when a note was removed, a line each. Its new conversation starts with them.
-    actions: tuple[str, ...] = ()
+    #: Those that it had taken when a note ended its conversation. Its new one starts with them.
+    actions: tuple[TakenAction, ...] = ()
 
     @property
     def own(self) -> Looks:

@@ -131,6 +131,7 @@ class NodeRecord(NamedTuple):
     notes      what people have said to it with `run.steer`, and what it has read of that
     was_skipped  a change has ended its skip, so the nodes below may have results that were made without its value
     runner     identifies the `run` function that its agent had at the latest submission
+    reruns     how often it was asked to run again on the same code and inputs
     """
 
     state: NodeState = N.WAITING
@@ -182,6 +183,7 @@ class NodeRecord(NamedTuple):
     notes: NodeNotes = NO_NOTES
     was_skipped: bool = False
     runner: str = ""
+    reruns: int = 0
 
     @property
     def live_spread(self) -> ShardTable | None:

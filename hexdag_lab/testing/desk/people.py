@@ -74,6 +74,8 @@ class DeskPeople:
         for event in events:
             if isinstance(event, ev.QuestionAsked):
                 numbers[event.question] = event.seq
+                if RUN_AGAIN in event.ask.options and not event.ask.step:  # whether a note may repeat effects
+                    self._decide_later(event.question)
             elif isinstance(event, ev.VersionCommitted) and event.proposal in self._action_reruns:
                 self._ledger.reruns[self._action_reruns[event.proposal]] += 1
             elif isinstance(event, ev.StepReached) and event.state == "waiting":

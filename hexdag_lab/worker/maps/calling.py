@@ -103,7 +103,7 @@ class ItemCaller:
     async def rescue(self, item: MapItem, failures: int, failed: ItemOutcome) -> ItemOutcome | None:
         """Return what `on_error` makes of an item's last failure; without one, that failure."""
         on_error, failure = self._loaded.on_error, failed.failure
-        if on_error is None or failure is None:
+        if on_error is None or failure is None or failure is self._shared.failure:
             return failed
 
         def call_on_error(arguments: dict[str, Any]) -> Any:
@@ -130,14 +130,19 @@ class ItemCaller:
     ) -> ItemOutcome | None:
         """Runs `call` for an item in a scope of its own, and returns the outcome; None if the item was interrupted."""
         scope = self._scope_of(item, failures + is_rescue)
+        scope.path = (key_text(item.key), failures + is_rescue)
         if scope.calls is not None:
             scope.calls.skips_pace = skips_pace
         arguments = self._arguments(item)
         self._ctx.of_item(item.key, arguments, failures, scope)
         with scope.entered(), self._shared.running(item.value):
+            if (known_failure := self._shared.failure) is not None:
+                return ItemOutcome("failed", failure=known_failure)
             outcome, has_timed_out = await self._call_item(item, call, arguments, on_loop, scope.waited)
             if has_timed_out:
                 warn_of_questions(scope, has_timed_out=True)
+        if self._shared.failure is not None:  # its value may be another item's
+            return ItemOutcome("failed", failure=self._shared.failure)
         if needs_unpaced_pass(scope, has_timed_out=has_timed_out):
             unpaced = await self._outcome(item, failures, call, on_loop, is_rescue=is_rescue, skips_pace=True)
             if not self._loses_retries(unpaced, failures):

@@ -1,4 +1,4 @@
-"""`SharedObjects`: notices that items which run at once change one global object, as they do an agent's messages.
+"""`SharedObjects`: finds out that items which run at once change one global object, as they do an agent's messages.
 
 Counters and caches are harmless. So numbers and new keys do not count, nor does an attribute that is filled once.
 Between items that take turns, only a conversation that goes on counts.
@@ -16,6 +16,7 @@ from typing import Any
 from hexdag_lab.core.dag.code.identity.clients.libraries import keeps_conversation, library_of
 from hexdag_lab.core.dag.code.identity.clients.unpicklable import is_instance
 from hexdag_lab.core.dag.code.references import is_own_code
+from hexdag_lab.core.runs.run import Failure
 from hexdag_lab.core.runs.surroundings import RunNotice
 from hexdag_lab.pickling.conversations import is_conversation, last_items
 from hexdag_lab.pickling.global_objects import ObjectPart, parts_of, tool_options, walk_globals
@@ -30,6 +31,8 @@ class SharedObjects:
 
     def __init__(self, function: Callable[..., Any], node: str, warn: Callable[[RunNotice], None]) -> None:
         self._node, self._warn = node, warn
+        #: Once set, it is the outcome of all items that run or have yet to, as each may get another's data.
+        self.failure: Failure | None = None
         self._running: list[Any] = []  # the values of the items
         self._chances = 0
         self._globals: dict[str, ObjectPart] = {}
@@ -55,8 +58,8 @@ class SharedObjects:
             del self._running[list(map(id, self._running)).index(id(item))]
 
     def _look(self) -> None:
-        """Warns of a global that has changed while several items run. It checks ever more rarely."""
-        if not self._globals or len(self._running) < 2:
+        """Finds a global that has changed while several items run. It checks ever more rarely."""
+        if not self._globals or len(self._running) < 2 or self.failure is not None:
             return
         self._chances += 1
         if self._chances > FIRST_LOOKS and self._chances.bit_count() > 1:
@@ -64,11 +67,10 @@ class SharedObjects:
         for name, root in list(self._globals.items()):
             with suppress(RuntimeError):  # an item changes it at this moment
                 if changed := next(filter(self._has_changed, parts_of(root, _is_entered, MAX_PARTS)), None):
-                    del self._globals[name]
-                    self._warn(_notice(self._node, name, changed.path))
+                    self.failure = _failure(self._node, name, changed.path)
 
     def _look_for_continued_chat(self) -> None:
-        if len(self._running) > 1 or self._turns >= FIRST_LOOKS:
+        if len(self._running) > 1 or self._turns >= FIRST_LOOKS or self.failure is not None:
             return
         self._turns += 1
         for name, root in list(self._globals.items()):
@@ -148,8 +150,7 @@ def conversation_notice(node: str, name: str) -> RunNotice:
     return RunNotice(f"{node} shares {name}", f"{text}; {fix}")
 
 
-def _notice(node: str, name: str, path: str) -> RunNotice:
-    text = f"items of {node!r} that run at once share `{name}` and change `{path}`"
-    risk = "their results may be mixed up, and actions may be repeated or missed"
-    fix = f"create `{name}` inside the function. With concurrency=1, items would still see each other's conversation"
-    return RunNotice(f"{node} shares {name}", f"{text}, so {risk}; {fix}")
+def _failure(node: str, name: str, path: str) -> Failure:
+    text = f"items of {node!r} that run at once share `{name}` and change `{path}`, so one may get another's data"
+    fix = f"create `{name}` inside the function, or let the items take turns with concurrency=1"
+    return Failure("SchemaError", f"{text}; {fix}", final=True)

@@ -35,9 +35,9 @@ from typing import Any, NamedTuple, Protocol, Self, TypeVar
 from weakref import WeakKeyDictionary, WeakSet
 
 from hexdag_lab.model_calls.recorder import detached
+from hexdag_lab.pickling.generators import set_aside_states
 
 from .mcp_connections import McpConnections, current_connection
-from .seeded_states import set_aside_states
 from .stacks import frames_of, is_importing, is_taking_lock, starved, user_line
 
 POLL_INTERVAL = 0.05  #: seconds between two looks at a step that takes long

@@ -98,6 +98,7 @@ class LoadedStage:
             self._shared = read_arguments(task, params, {}, world)
         self._steps = CaseSteps(task, calls, world.withdrawal, self._classes, None, self._log, self.is_private)
         self._steps.notify = send
+        self._steps.seeds = loaded.seeds
         scope = StepScope(self._steps, calls.scope)
         ctx = RunContext(task, world.worker, {}, None, send, partial(world.dag, task), lambda state, mark: None, scope)
         ctx.asked = loaded.fn.fn if isinstance(loaded.fn, Given) else None
@@ -203,6 +204,7 @@ class LoadedStage:
     def _steps_for(self, held: HeldCase) -> CaseSteps:
         steps = held.steps = copy(self._steps)
         steps.held = held
+        steps.case_retries = held.case.retries
         steps.has_earlier_cases = bool(held.case.previous)
         read = sum(result.receives for result in held.results.values())
         steps.callers = dict(enumerate(each.caller for each in held.case.receives[read:]))

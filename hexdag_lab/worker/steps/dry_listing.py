@@ -26,12 +26,11 @@ from .scope import StepScope, current_scope
 CHILD_FILE = "HEXDAG_LAB_DRY_RUN"  #: the variable that marks a child process of a dry run, with the path of its file
 ENDED = "-"  #: in place of that path, if the node or item was over when the child began
 OF_TEST = ".test"  #: ends that value in a test, whose guard has to outlast the file
-MAX_NAMED = 20  #: of the writes that one pass sends; a loop may write thousands of objects
 _making_file = threading.Lock()
 
 
 class HeldCall(NamedTuple):
-    """A planned action, or a refused or sent request. Its fields are those of `StepIntent` and `StepOutcome`."""
+    """A planned action, or a refused request. Its fields are those of `StepIntent` and `StepOutcome`."""
 
     kind: StepKind
     name: str
@@ -85,7 +84,7 @@ def list_call(scope: StepScope, call: HeldCall) -> None:
     )
     outcome = StepOutcome("done", error="it was called in a child process")
     if call.error:
-        outcome = StepOutcome("done" if call.kind == "sent" else "raised", error=call.error)
+        outcome = StepOutcome("raised", error=call.error)
     try:
         if wait(handle.decision).kind == "run":  # only then does the lab expect an outcome
             ended = ToolEnded(handle, outcome, Future())
@@ -93,15 +92,6 @@ def list_call(scope: StepScope, call: HeldCall) -> None:
             wait(ended.recorded)
     finally:
         scope.close(handle)
-
-
-def name_as_sent(scope: StepScope, call: HeldCall) -> None:
-    """Tell of a write that a dry run lets out: in a warning, and once on its item."""
-    scope.attempt.warn_once(call.error)
-    named = scope.stand_ins.sent
-    if call.name not in named and len(named) < MAX_NAMED and not scope.root.is_over:
-        named.add(call.name)
-        list_call(scope, call)
 
 
 # -- in the parent
@@ -136,9 +126,6 @@ def _list_calls_in(path: Path, scope: StepScope) -> None:
         return
     for line in lines[1:-1]:  # a child that was killed may have left half a line
         call = HeldCall(*json.loads(line))
-        if call.kind == "sent":
-            name_as_sent(scope, call)
-            continue
         list_call(scope, call)
         if call.kind == "planned":
             text = f"{call.name} was called in a child process, where a real run refuses it or cannot record it"

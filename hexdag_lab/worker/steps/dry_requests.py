@@ -1,7 +1,4 @@
-"""Guards the requests of a dry run or a test that may write. Those of other code in the process pass untouched.
-
-A test refuses them all. A dry run refuses those of httpx and requests, and names the others.
-"""
+"""Refuses the requests of a dry run or a test that may write. Those of other code in the process pass untouched."""
 
 from __future__ import annotations
 
@@ -19,22 +16,9 @@ from hexdag_lab.model_calls.outgoing import MAIL, Dropped, Outgoing, watcher_fin
 from hexdag_lab.model_calls.request import ModelRequest
 
 from . import bound_call, handed_work
-from .dry_listing import (
-    GuardTerms,
-    HeldCall,
-    dry_scope,
-    is_dry_child,
-    list_call,
-    name_as_sent,
-    parent_terms,
-    tell_parent,
-    terms_of,
-)
+from .dry_listing import GuardTerms, HeldCall, dry_scope, is_dry_child, list_call, parent_terms, tell_parent, terms_of
 from .scope import StepScope
 
-#: A dry run refuses only these, because programs rely on it to send the others.
-_REFUSED_METHODS = ("POST", "PUT", "PATCH", "DELETE")
-_REFUSED_LIBRARIES = ("httpx", "requests")
 #: The calls of models through these can be replayed, and then nothing happens at the provider.
 _TAPPED_LIBRARIES = ("httpx", "requests", "dspy")
 #: The packages that send the traces of a whole process from one thread, whichever node has happened to start it.
@@ -95,26 +79,22 @@ class _Guard:
         pass
 
     def admit(self, request: Outgoing) -> None:
-        """Lets a request pass, lists it as really sent, or refuses it by raising."""
+        """Lets a request pass, or refuses it by raising."""
         if (call := request.model_request) is not None:
             if self._scope is None or request.library not in _TAPPED_LIBRARIES:
                 self.admit_model_call(call)
             return
         if not request.may_write or self._terms.allows(request.url):
             return
-        is_refused = request.library in _REFUSED_LIBRARIES and request.method in _REFUSED_METHODS
-        is_refused = is_refused or self._terms.is_test
         host = request.host
         if self._scope is not None and _is_exporter():
             # After a real run, the batch may hold the traces of that.
-            if is_refused and not has_served_real_run.is_set():
+            if not has_served_real_run.is_set():
                 self._warn(f'a dry run sends no traces to {host}; to send them, start it with allow=["{host}"]')
                 raise Dropped(f"a dry run sends no traces to {host}")
             return
         what = f"mail through {host}" if request.method == MAIL else f"a request to {host}"
-        if is_refused:
-            self._refuse(request.name, what, self._fix_for(host))
-        self._name_as_sent(request.name, what, self._fix_for(host))
+        self._refuse(request.name, what, self._fix_for(host))
 
     def admit_model_call(self, call: ModelRequest) -> None:
         """Guards a model call with which the provider may act. `allow=` opens an MCP server, never a conversation."""
@@ -127,16 +107,14 @@ class _Guard:
             fix = "the provider runs them, so they cannot be marked; call the server from your own code"
             if host:
                 fix += f", or if they only read, {self._allowing(host)}"
-            self._hold_model_call(name, f"lets the provider run the {name}", fix)
+            self._refuse_model_call(f"lets the provider run the {name}", fix)
         if call.format.writes_conversation(call.body) and not self._terms.is_read_only:
             fix = "send the earlier messages with the call, or use previous_response_id="
-            self._hold_model_call("write to a stored conversation", "adds to a stored conversation", fix)
+            self._refuse_model_call("adds to a stored conversation", fix)
 
-    def _hold_model_call(self, name: str, effect: str, fix: str) -> None:
+    def _refuse_model_call(self, effect: str, fix: str) -> NoReturn:
         what = f"a model call that {effect}"
-        if self._terms.is_test:
-            self._refuse(what, what, fix)
-        self._name_as_sent(name, what, fix)
+        self._refuse(what, what, fix)
 
     def _allowing(self, host: str) -> str:
         if self._terms.is_test:
@@ -167,13 +145,6 @@ class _Guard:
         if not scope.root.is_over:
             list_call(scope, refused)
         raise error
-
-    def _name_as_sent(self, name: str, what: str, fix: str) -> None:
-        sent = HeldCall("sent", name, error=f"this dry run has really sent {what}; {fix}")
-        if self._scope is None:
-            tell_parent(sent)
-        else:
-            name_as_sent(self._scope, sent)
 
 
 def _is_exporter() -> bool:

@@ -2,11 +2,21 @@
 
 from __future__ import annotations
 
-from hexdag_lab.model_calls.exchange import wait
+from contextlib import suppress
 
-from .scope import StepScope
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.secrets import masked_text
+from hexdag_lab.core.base.wording import shortened
+from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.core.runs.notes import TakenAction
+from hexdag_lab.model_calls.exchange import wait
+from hexdag_lab.serialization import values
+from hexdag_lab.worker.reporter.attempt_calls import CallScope
+
+from .scope import StepScope, current_scope
 
 LOOK = "look"
+MAX_RESULT = 2000  #: characters of an earlier result that an agent is told
 
 
 def look(scope: StepScope) -> list[str]:
@@ -39,3 +49,21 @@ def look(scope: StepScope) -> list[str]:
     if calls.attempt.of_map is not None:
         calls.attempt.map_notes = grant.notes
     return list(grant.notes)
+
+
+def taken_actions(task: Task) -> list[str]:
+    """Return a line for each action that the calling node or item had taken when a note ended its conversation."""
+    scope = current_scope()
+    calls = None if scope is None else scope.calls
+    if calls is None or calls.place is None:
+        return [action.call for action in task.notes.actions if not action.scope]
+    own_actions = (action for action in task.notes.actions if action.scope == calls.place.root)
+    return [_with_result(action, calls) for action in own_actions]
+
+
+def _with_result(action: TakenAction, calls: CallScope) -> str:
+    if (kept := action.result) is not None:
+        with suppress(HexdagError, OSError):  # the action stands, even if its result is lost
+            result = values.decode(kept, calls.attempt.link.fetch(kept) if kept.inline is None else kept.inline)
+            return f"{action.call} returned {shortened(masked_text(str(result)), MAX_RESULT)}"
+    return action.call

@@ -67,13 +67,11 @@ class StandInUse:
         defaults: The tools that have returned `DONE`.
         errors: By the class of an error, the tool whose stand-in has raised it.
         refusal: That of its latest refused request. An SDK reports it as a failed connection.
-        sent: The writes that were named on it, because they have really gone out.
     """
 
     defaults: set[str] = field(default_factory=set)
     errors: dict[str, str] = field(default_factory=dict)
     refusal: str = ""
-    sent: set[str] = field(default_factory=set)
 
     def explain(self, failure: Failure, inputs: object) -> Failure:
         """Return the failure of that pass, with advice if a real run might not have it."""

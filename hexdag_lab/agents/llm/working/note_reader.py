@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from hexdag_lab.agents.prompts.context import framed_whole
 from hexdag_lab.worker.context import RunContext
+from hexdag_lab.worker.steps.looking import taken_actions
 
 NOTES_HEADING = "Notes on this step from the people you work for. Follow them; a later one overrides what came before:"
 QUESTION_IS_NEWER = "The question was rewritten after the notes above. It is newer, and wins where they disagree."
@@ -52,8 +53,8 @@ class NoteReader:
         return new_notes
 
     def with_actions(self, prompt: str) -> str:
-        """Return a first prompt with the actions that the agent had taken when a note was removed, if any."""
-        if self._ctx is None or not (actions := self._ctx.task.notes.actions):
+        """Return a first prompt with the actions of a conversation that a note has ended, if any."""
+        if self._ctx is None or not (actions := taken_actions(self._ctx.task)):
             return prompt
         return "\n".join([prompt, "", ACTIONS_STAND, framed_whole("\n".join(actions), "you")])
 

@@ -142,6 +142,11 @@ def skipped(step: Step, m: ms.Skipped, rec: NodeRecord) -> None:
     if has_missed_note(step.state, m.node):
         start_again(step, m.node, "it had skipped itself")
         return
+    skip_node(step, m)
+
+
+def skip_node(step: Step, m: ms.Skipped) -> None:
+    """Record that a node is skipped, and so are those that need its result."""
     starved, version = _starved(step.state, m.node), step.state.version
     step.emit(ev.NodeSkipped, node=m.node, version=version, fence=m.fence, why=m.why, seconds=m.seconds)
     if starved:

@@ -1,4 +1,4 @@
-"""The actions and effects that a run's results do not account for, and those that a note would put at risk.
+"""The actions that a run's results do not account for, and those that a note would put at risk.
 
 `wait()` gives each text once. So a text stays the same, and names the version that tells it from a later one.
 """
@@ -24,7 +24,7 @@ _HAS_OUTCOME = (NodeState.SUCCEEDED, NodeState.FAILED, NodeState.SKIPPED)
 
 
 def action_warnings(state: RunState) -> list[str]:
-    """Return a warning for unknown outcomes, for the actions that a note has cut out, and for repeated effects."""
+    """Return a warning for unknown outcomes, and for the actions that a note has cut out."""
     if state.queue is not None:
         return []
     texts = []
@@ -34,10 +34,6 @@ def action_warnings(state: RunState) -> list[str]:
     for (node, version), actions in _by_node_and_version(forgotten_actions(state)):
         problem = f"after the note of v{version}, {node} has ended without {_calls_text(state, actions)}"
         texts.append(f"{problem}, which it had begun before. A note undoes nothing; run.actions lists what was done")
-    for node, restarts in sorted(state.steps.note_restarts.items()):
-        for version in restarts.repeats:
-            problem = f"the note of v{version} has made {node} run again, so its effects may have happened twice"
-            texts.append(f"{problem}; to avoid that, mark each effect with @hx.tool, and leave out effects=True")
     return list(map(safe_line, texts))
 
 
@@ -127,7 +123,7 @@ def risks_of_note(state: RunState, node: str) -> list[str]:
     risks = []
     if repeating := [name for name in nodes if has_had_effects(state, name)]:
         names = listed(repeating, most=MAX_NAMED)
-        risks.append(f"This note may run {names} again, and so repeat effects that have happened already.")
+        risks.append(f"The lab will ask before it runs {names} again, because that repeats effects.")
     actors = [
         name for name in nodes if name in state.steps.actors and not (name == node and keeps_actions(state, node))
     ]

@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 from hexdag_lab.core.base.wording import listed
-from hexdag_lab.core.machine.proposals.lineage import is_refused_by_person
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.proposals.proposal import ProposalState
 
 MAX_NAMED = 5  #: proposals, and holds
 
@@ -36,14 +34,3 @@ def inputs_without_effect(state: RunState, given: list[str], *, changed: list[st
     else:
         why = f"{state.run} already has the same value for {listed(sorted(given), most=MAX_NAMED)}"
     return f"the new inputs make no node of this fork run again, because {why}"
-
-
-def forgotten_rejections(state: RunState, fork: str) -> str:
-    """Return a warning about the calls that a person has rejected, which a fork does not know of; empty if none."""
-    rejected = (proposal for proposal in state.proposals.values() if proposal.state is ProposalState.REJECTED)
-    calls = (proposal.call for proposal in rejected if is_refused_by_person(proposal))
-    names = sorted({f"{call.name} in {call.node}" for call in calls if call is not None})
-    if not names:
-        return ""
-    text = f"the fork {fork} does not know that a person has rejected a call of {listed(names, most=MAX_NAMED)}"
-    return f"{text}; if it makes that call again, its own approve= and tool_policy decide"

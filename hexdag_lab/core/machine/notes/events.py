@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from hexdag_lab.core.base.codec import record
 from hexdag_lab.core.machine.event import Event
+from hexdag_lab.core.runs.value import ValueRef
 
 
 @record
@@ -34,3 +35,4 @@ class NoteMissed(Event):
     node: str
     version: int
     why: str
+    result: ValueRef | None = None  #: of a node with `effects=True`, in case a person does not want them repeated

@@ -12,10 +12,10 @@ from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.execution.readiness import recount_upstreams, with_downs
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.machine.steps.evolve_restarts import only_noted, restart_kinds
+from hexdag_lab.core.machine.steps.evolve_restarts import noted_without_conversation, only_noted, restart_kinds
 from hexdag_lab.core.machine.steps.kept_answers import keeps_answer_at_restart
-from hexdag_lab.core.machine.steps.note_restarts import actions_at_stake, keeps_actions
-from hexdag_lab.core.runs.notes import Looks, NodeNotes
+from hexdag_lab.core.machine.steps.note_restarts import actions_at_stake, keeps_actions, loses_conversation
+from hexdag_lab.core.runs.notes import Looks, NodeNotes, TakenAction
 from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.core.runs.steps import call_text
 
@@ -101,7 +101,7 @@ def _version_committed(before: RunState, state: RunState, e: ev.VersionCommitted
     for node in {*e.restarted, *e.rerun, *change.changed} - retries - noted:
         if (notes := state.nodes[node].notes).looks:
             state = _with_notes(state, node, notes._replace(is_outdated=True))
-    for node in {*e.restarted, *e.rerun}.intersection(change.unnoted):
+    for node in {*e.restarted, *e.rerun}.intersection(change.unnoted) | noted_without_conversation(before, e):
         given = state.nodes[node].notes.given
         state = _with_notes(state, node, NodeNotes(given, actions=_actions_to_tell(before, node)))
     for node, outcome in change.results.items():
@@ -110,15 +110,21 @@ def _version_committed(before: RunState, state: RunState, e: ev.VersionCommitted
     return state
 
 
-def _actions_to_tell(state: RunState, node: str) -> tuple[str, ...]:
-    """Return what an `LLMAgent` has done in the conversation that a removal ends, and what it was told of in it."""
+def _actions_to_tell(state: RunState, node: str) -> tuple[TakenAction, ...]:
+    """Return what an `LLMAgent` has done in the conversation that a note ends, and what it was told of in it."""
     if not keeps_actions(state, node):
         return ()
     notes = state.nodes[node].notes
     told_actions = () if notes.is_outdated else notes.actions
     entries = sorted(actions_at_stake(state, node), key=lambda entry: entry.seq)
-    new_actions = [call_text(entry.intent.name, entry.arguments) for entry in entries if entry.state == "done"]
-    return (*told_actions, *(action for action in new_actions if action not in told_actions))
+    # Recordings of a plain task whose note was removed have a prompt without results.
+    tells_results = loses_conversation(state, node)
+    actions = {(action.scope, action.call): action for action in told_actions}
+    for entry in entries:
+        if entry.state == "done" and entry.outcome is not None:
+            scope, call = entry.intent.place.root, call_text(entry.intent.name, entry.arguments)
+            actions.setdefault((scope, call), TakenAction(scope, call, entry.outcome.value if tells_results else None))
+    return tuple(actions.values())
 
 
 def _with_looks_of(state: RunState, node: str, version: int) -> RunState:

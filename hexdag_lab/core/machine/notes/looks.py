@@ -8,6 +8,7 @@ from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.machine.steps.passes import ScopePass
 from hexdag_lab.core.runs.notes import Looks
 from hexdag_lab.core.runs.steps import StepGrant, StepIntent
+from hexdag_lab.core.runs.value import ValueRef
 
 
 def decide_look(step: Step, node: str, intent: StepIntent) -> StepGrant:
@@ -45,8 +46,9 @@ def has_missed_note(state: RunState, node: str) -> bool:
     return state.nodes[node].notes.has_missed_one and state.dag.nodes[node].each is None
 
 
-def start_again(step: Step, node: str, why: str) -> None:
+def start_again(step: Step, node: str, why: str, result: ValueRef | None = None) -> None:
     """End a node's attempt, and discard what it has made, before any node below can use that."""
     step.take_back_below(node, f"upstream {node} starts again for a note")
     step.recall([node])
-    step.emit(ev.NoteMissed, node=node, version=step.state.version, why=why)
+    has_effects = step.state.dag.nodes[node].effects
+    step.emit(ev.NoteMissed, node=node, version=step.state.version, why=why, result=result if has_effects else None)

@@ -118,6 +118,7 @@ class _NodeRecords:
                 reuse=made_again(record.reuse) if is_plain_rerun else Reuse(made=record.reuse.made),
                 items=_items_kept(name, record, self.event, is_asked=is_plain_rerun),
                 had_result=record.had_result or record.state is NodeState.SUCCEEDED,
+                reruns=record.reruns + is_plain_rerun,
             )  # fmt: skip
             self.nodes = self.nodes.set(name, new_record)
 

@@ -117,7 +117,16 @@ def _with_note_restarts(before: RunState, state: RunState, e: ev.VersionCommitte
     if not (e.changeset.noted or e.changeset.unnoted):
         return state
     told_nodes = {name for name in e.changeset.unnoted if _is_told_of_actions(state, name)}
-    return note_restarts.after_note(before, state, {*e.restarted, *e.rerun} - told_nodes, e.version)
+    told_nodes |= noted_without_conversation(before, e)
+    return note_restarts.after_note(before, state, {*e.restarted, *e.rerun}, e.version, told_nodes)
+
+
+def noted_without_conversation(before: RunState, e: ev.VersionCommitted) -> set[str]:
+    """Return the nodes whose `LLMAgent` begins a new conversation for a note, and has to be told of its actions."""
+    starting = {*e.restarted, *e.rerun}
+    names = (name for name in e.changeset.noted if name in before.nodes)
+    names = (name for name in names if name in starting or not before.nodes[name].submitted)
+    return {name for name in names if note_restarts.loses_conversation(before, name)}
 
 
 def _is_told_of_actions(state: RunState, node: str) -> bool:

@@ -121,6 +121,8 @@ class ContentDigest:
                 return self.describe_bytecode(value)
             case ClientRecipe():
                 return self.describe_recipe(value)
+        if _is_shared_generator(value):  # behind an imported `choice`. It is not copied, and any draw changes it
+            return [b"shared generator"]
         if type(value) in (list, tuple):
             return [type(value).__name__.encode(), *map(self.refer, value)]
         if type(value) is dict:
@@ -279,6 +281,11 @@ class ContentDigest:
         """Return whether a value is hashed by its content, and not by name and release."""
         module = module_of(value)
         return is_own(module, self.home) or (value is self.root and package_of(module) == THIS)
+
+
+def _is_shared_generator(value: Any) -> bool:
+    homes = (("random", "_inst"), ("numpy.random.mtrand", "_rand"))
+    return value is not None and any(value is getattr(sys.modules.get(module), name, None) for module, name in homes)
 
 
 def _home(root: Any) -> str:
