@@ -1473,6 +1473,7 @@ class Run:
         """Start a new run with this run's graph, inputs and finished results.
 
         It inherits all actions that this run has taken, even after the point of the fork, and no answer or vote.
+        A call that a person has rejected here goes to a person there.
         Open proposals and holds stay behind, and a warning names them.
 
         Args:
@@ -1515,8 +1516,6 @@ class Run:
         if warning:
             warn_user(warning, UserWarning)
         if version is None and (text := forks.left_behind(state, fork.id)):
-            warn_user(text, UserWarning)
-        if text := forks.forgotten_rejections(state, fork.id):
             warn_user(text, UserWarning)
         return fork
 

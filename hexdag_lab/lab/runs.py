@@ -29,8 +29,9 @@ from hexdag_lab.core.machine.proposals.new_code import reloads_since
 from hexdag_lab.core.machine.proposals.other_results import restored
 from hexdag_lab.core.machine.proposals.outcomes import lessons
 from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.steps import noes
 from hexdag_lab.core.machine.steps.inheritance import actions_to_inherit
-from hexdag_lab.core.machine.steps.record import FailedRunAction, StepEntry
+from hexdag_lab.core.machine.steps.record import FailedRunAction, InheritedNo, StepEntry
 from hexdag_lab.core.machine.studies import opening as study_opening
 from hexdag_lab.core.proposals.goal_check import DoneWhen
 from hexdag_lab.core.runs.budget import Budget
@@ -77,6 +78,7 @@ def start(
     defined_in: str = "",
     models: Models = DEFAULT_MODELS,
     inherited: tuple[StepEntry, ...] = (),
+    inherited_noes: tuple[InheritedNo, ...] = (),
     goal: str = "",
     is_fork: bool = False,
     dry_run: DryRun | None = None,
@@ -138,6 +140,7 @@ def start(
             earlier_actions=connection.run(actions_of(connection.store)),
             inherited=inherited,
             failed_run_actions=failed_run_actions,
+            noes=inherited_noes,
             goal=goal,
             done_when=done_when,
             awaits_options=awaits_options,
@@ -208,6 +211,7 @@ def fork(connection: Connection, state: RunState, run_id: str | None) -> str:
         defined_in=state.defined_in,
         models=state.ledger.models,
         inherited=actions_to_inherit(parent),  # also those since: nothing has undone them
+        inherited_noes=noes.noes_to_inherit(parent),
         done=done,
         goal=state.discussion.goal,
         done_when=state.discussion.done_when,

@@ -520,6 +520,7 @@ def _node_scope(
     is_study_code = task.confined is not None
     if not is_study_code:
         steps.notify = send
+        steps.seeds = loaded.seeds  # not in a study, which repeats the fits of random code to see how they vary
     model_recorder = services.broker if calls is None else calls.scope
     return StepScope(steps, model_recorder)
 

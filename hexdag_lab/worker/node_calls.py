@@ -20,10 +20,10 @@ from hexdag_lab.core.runs.surroundings import RunNotice
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.model_calls import tap
 from hexdag_lab.model_calls.recorder import recording
+from hexdag_lab.pickling.generators import set_aside_states
 
 from .context import AttemptSuspended, CodeBlob, Note, SendMessage
 from .process.jobs import follow_jobs
-from .process.seeded_states import set_aside_states
 from .process.slots import SlotClaim
 from .reporter.attempt_calls import AttemptCalls, LabLink
 from .services import WorkerServices

@@ -259,7 +259,7 @@ def _start(step: Step, m: ms.StartRun) -> None:
         queue=m.queue, reloads=m.reloads, subgraphs=m.subgraphs, notes=m.notes, done_when=m.done_when,
         awaits_options=m.awaits_options,
     )  # fmt: skip
-    inherit(step, m.inherited)
+    inherit(step, m.inherited, m.noes)
     learn_of_failed_runs(step, m.failed_run_actions)
     if (not m.is_fork or step.state.lacks_plan) and not m.awaits_options:  # until then, it has only questions
         turns.ask_for_plans(step)

@@ -53,7 +53,7 @@ from hexdag_lab.core.votes.signed import Proof
 from hexdag_lab.core.votes.trust import Trust
 
 from .case_tests.state import StoredRun
-from .steps.record import FailedRunAction, StepEntry
+from .steps.record import FailedRunAction, InheritedNo, StepEntry
 from .trials.record import TrialPlan
 
 # -- commands
@@ -99,6 +99,7 @@ class StartRun(_Sent):
     earlier_actions: FrozenDict[str] = FrozenDict()
     inherited: tuple[StepEntry, ...] = ()
     failed_run_actions: tuple[FailedRunAction, ...] = field(default=(), kw_only=True)
+    noes: tuple[InheritedNo, ...] = field(default=(), kw_only=True)
     goal: str = ""
     is_fork: bool = False
     dry_run: DryRun | None = None

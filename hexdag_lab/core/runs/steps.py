@@ -28,7 +28,7 @@ MAX_CALL_TEXT = 200  #: characters of a call in a title or a sentence
 MAX_ARGUMENTS = 100_000  #: characters of the arguments of a call that the journal takes
 
 StepKind = Literal["action", "read_only", "question", "receive", "look", "planned", "refused", "sent"]
-"""A dry run has "planned" in place of "action", and "refused" or "sent" for an unmarked request that may write.
+"""A dry run has "planned" in place of "action", and "refused" for an unmarked write ("sent" up to release 0.11).
 A "look", which is a call of `ctx.notes()`, is announced like a step, but recorded with the notes."""
 
 CallReadiness = Literal["", "early", "after_failure", "halted"]

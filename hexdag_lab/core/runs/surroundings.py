@@ -105,13 +105,10 @@ class WorkerSurroundings:
 
 @record
 class RunNotice:
-    """A warning for the process that holds a run. It is shown once for each `key`, and is not journaled.
-
-    `if_seeded` names a module. If it is NumPy's, the notice applies only if that generator was seeded."""
+    """A warning for the process that holds a run. It is shown once for each `key`, and is not journaled."""
 
     key: str
     text: str
-    if_seeded: str = ""
 
 
 def _is_made_there(setting: AssignedSetting, worker: WorkerSurroundings) -> bool:

@@ -27,7 +27,6 @@ from hexdag_lab.runtime.artifacts.stored_surroundings import Holder, holder_of, 
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.journal.hmac_key import HmacKey
 from hexdag_lab.runtime.stores import owner_id
-from hexdag_lab.worker.process.seeded_states import NUMPY, numpy_is_seeded
 from hexdag_lab.worker.surroundings.context_models import context_notices
 from hexdag_lab.worker.surroundings.process import here, known_logins
 from hexdag_lab.worker.surroundings.settings import remember_main_thread
@@ -58,7 +57,6 @@ class SharedSurroundings:
         self._process = owner_id()
         self._runs: set[str] = set()  # started or attached here
         self._heard: set[str] = set()
-        self._passed: set[tuple[str, str]] = set()  # by run, notices about generators that were not seeded
         self._pending: deque[tuple[str, RunNotice]] = deque()
         self._showing = threading.RLock()
         self._events = getattr(current_shell(), "events", None)
@@ -158,11 +156,7 @@ class SharedSurroundings:
         with self._showing:  # a caller returns only after another thread has shown what it took
             while self._pending:
                 run, notice = self._pending.popleft()
-                if notice.key in self._heard or (run, notice.key) in self._passed:
-                    continue
-                if notice.if_seeded == NUMPY and not numpy_is_seeded():
-                    self._passed.add((run, notice.key))
-                else:
+                if notice.key not in self._heard:
                     self._heard.add(notice.key)
                     # The caller may be a thread, so no line of the user's is the place of the warning.
                     warnings.warn_explicit(notice.text, UserWarning, f"run {run}", 0)

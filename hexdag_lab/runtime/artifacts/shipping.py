@@ -52,6 +52,7 @@ from hexdag_lab.pickling.ship import (
     LoadedCode,
     classes_of,
     facts_in,
+    has_present_seeds,
     is_packed,
     load,
     other_python,
@@ -173,7 +174,7 @@ class Shipping:
         if reference in checked:
             return True
         data = self._bytes.get(reference.partition(".")[0])
-        if data is None:
+        if data is None or not has_present_seeds(data):
             return False
         return traits_of(data) is None or facts_in(data) == facts_in(pack(spec))
 
@@ -266,13 +267,17 @@ class Shipping:
         """A graph whose specs refer to their stored code. The last result is cached. It has the functions as
         they were when the graph was made; see `with_current_code` for later changes."""
         last = self._last
-        if last is not None and last[0] is dag and all(self._renew_code(code, set()) for code in last[2]):
+        if last is not None and last[0] is dag and all(map(self._is_reusable, last[2])):
             return last[1]
         specs = self._ship_all(entry.spec for entry in dag.entries.values())
         wires = (entry.wires for entry in dag.entries.values())
         shipped = Dag.from_entries(zip(specs, wires, strict=True), dag.version)
         self._last = (dag, shipped, {str(spec.blob) for spec in specs}) if all(map(_cache_key, specs)) else None
         return shipped
+
+    def _is_reusable(self, reference: str) -> bool:
+        data = self._bytes.get(reference.partition(".")[0])
+        return data is not None and has_present_seeds(data) and self._renew_code(reference, set())
 
     def changeset(self, changeset: Changeset) -> Changeset:
         """Store the code of a changeset's new nodes, and return the changeset with the shipped specs.

@@ -70,14 +70,14 @@ async def holder_of(store: Store, run: str, hmac_key: HmacKey) -> tuple[Holder |
 
 def pack_notices(process: str, notices: Iterable[RunNotice]) -> bytes:
     """Return the notices for a process as the store keeps them."""
-    return json.dumps({process: [(notice.key, notice.text, notice.if_seeded) for notice in notices]}).encode()
+    return json.dumps({process: [(notice.key, notice.text) for notice in notices]}).encode()
 
 
 async def notices_for(store: Store, run: str, process: str) -> list[RunNotice]:
     """Return the notices of a run for a process."""
     value = await store.get(store_schema.notices(run))
     try:
-        return [] if value is None else [RunNotice(*row) for row in json.loads(value.data).get(process, ())]
+        return [] if value is None else [RunNotice(*row[:2]) for row in json.loads(value.data).get(process, ())]
     except (ValueError, TypeError, AttributeError):  # nothing depends on them
         return []
 
@@ -227,7 +227,7 @@ class RunSurroundings:
         """Keep a notice for the holder of a run, unless it has one with that key."""
         notices, key = self._notices.get(run), checked(notice).key[: LONGEST_TEXT // 3]
         if notices is not None and key not in notices and len(notices) < MOST_NOTICES:
-            notices[key] = RunNotice(key, notice.text[:LONGEST_TEXT], notice.if_seeded)
+            notices[key] = RunNotice(key, notice.text[:LONGEST_TEXT])
             self._unwritten.add(run)
 
     def write(self, run: str, puts: dict[str, bytes | None]) -> None:

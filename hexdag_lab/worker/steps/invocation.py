@@ -351,6 +351,7 @@ class Invocation:
             call or handle.intent.key, is_action=self._is_action, earlier_tries=tries
         )
         inside = self._scope.inside(recorder, self._name, call)
+        inside.path = (*self._scope.path, handle.intent.key, tries)  # so its replay shifts no draw of its caller
         if self._is_action:
             self._scope.tries[call] += 1
         return inside

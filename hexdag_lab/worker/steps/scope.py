@@ -22,6 +22,7 @@ from hexdag_lab.core.runs.surroundings import RunNotice
 from hexdag_lab.model_calls.exchange import wait
 from hexdag_lab.model_calls.receipts import speaker_for_journal
 from hexdag_lab.model_calls.recorder import Recorder, current_speaker, current_steps, in_scope
+from hexdag_lab.pickling.generators import ScopeDraws, Seeds, draws_finders
 from hexdag_lab.pickling.pickler import Classes
 from hexdag_lab.support.environment_secrets import environment_secrets
 from hexdag_lab.support.step_handles import Decision, StepHandle, new_id
@@ -82,6 +83,8 @@ class AttemptSteps:
         gone_items: As in `StepIntent`.
         has_earlier_cases: In a queue, whether its case is not the first of its group.
         callers: In a queue, the `StepIntent.caller` of each call of `receive` that its stage has made, by number.
+        seeds: Those of the node's code.
+        case_retries: In a queue, how often its case was retried.
         signal: What the attempt ends with, whatever its code makes of it.
         waiting_threads: Those that wait in place, or did when the signal came; none of a pool, which never end.
     """
@@ -104,6 +107,8 @@ class AttemptSteps:
     waiting_threads: set[threading.Thread] = field(default_factory=set)
     pid: int = field(default_factory=os.getpid)
     notify: Callable[[RunNotice], None] = lambda notice: None
+    seeds: Seeds = field(default_factory=dict)
+    case_retries: int = 0
     _warned: set[str] = field(default_factory=set)
 
     def warn_once(self, text: str) -> None:
@@ -204,6 +209,7 @@ class StepScope:
         at_end: What is called when its code has ended, while it can still take steps.
         flagged_calls: The digests of its actions that have ended with MCP's `isError`, also inside its tools.
         has_idempotent_hint: Inside a tool of an MCP server, whether that server calls a repeat harmless.
+        path: Tells it from the other passes of its attempt, and is the same in a second run.
     """
 
     attempt: AttemptSteps
@@ -234,6 +240,16 @@ class StepScope:
     flagged_calls: set[str] = field(default_factory=set)
     has_idempotent_hint: bool = False
     filter_errors: set[str] = field(default_factory=set)
+    path: tuple[object, ...] = ()
+
+    @cached_property
+    def draws(self) -> ScopeDraws:
+        """Its random numbers. After a crash or a wait they are the same again, so that its steps replay."""
+        attempt, task = self.attempt, self.attempt.task
+        poll = task.fence - task.first_fence if task.is_poll else 0
+        checkpoint = "" if task.saved is None else task.saved.sha256
+        restarts = (task.reruns, task.failures, attempt.case_retries, poll, checkpoint)
+        return ScopeDraws(attempt.seeds, (task.node, *restarts, *self.path))
 
     @cached_property
     def stand_ins(self) -> stand_in_values.StandInUse:
@@ -449,3 +465,11 @@ class StepScope:
 def current_scope() -> StepScope | None:
     scope = current_steps()
     return scope if isinstance(scope, StepScope) else None
+
+
+def _current_draws() -> ScopeDraws | None:
+    scope = current_scope()
+    return None if scope is None else scope.draws
+
+
+draws_finders.append(_current_draws)

@@ -5,12 +5,13 @@ from __future__ import annotations
 import logging
 import sys
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from functools import partial
 from types import FunctionType, ModuleType
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
+from hexdag_lab.core.base.errors import NoRetry, SchemaError
 from hexdag_lab.core.dag.code.identity.content_digest import ContentDigest
 from hexdag_lab.core.dag.code.identity.definition_source import functions_in
 from hexdag_lab.core.dag.code.identity.reading import Reading, is_plain
@@ -18,16 +19,17 @@ from hexdag_lab.core.dag.code.references import globals_of, module_of, own_varia
 from hexdag_lab.core.machine.messages import Failed, Message, Succeeded
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.surroundings import RunNotice, Surroundings
-from hexdag_lab.pickling import module_files
+from hexdag_lab.pickling import generators, module_files
 from hexdag_lab.pickling.module_addresses import AddressWatch
-from hexdag_lab.pickling.ship import LoadedCode, RunCode, load, modules_in, run_code
+from hexdag_lab.pickling.ship import LoadedCode, RunCode, facts_in, load, modules_in, run_code
+from hexdag_lab.support.import_hooks import watching_imports
 from hexdag_lab.worker.context import SendMessage
 from hexdag_lab.worker.execute import AttemptOutcome, WorkerServices, execute
 from hexdag_lab.worker.process.slots import CodeHabits
 from hexdag_lab.worker.queues import dry_job, walker
 
 from . import drift
-from .generators import DrawWatch, References
+from .generators import References, unseed
 from .notices import notices_to, warn_user
 
 MOST_KNOWN = 256  #: functions whose reach is remembered
@@ -48,7 +50,7 @@ def execute_watched(
     joins: bool = False,
     wanted: Surroundings | None = None,
 ) -> AttemptOutcome:
-    """Like `execute`, but also warn the user if the code depends on its process, as by random draws or changed globals.
+    """Like `execute`, but also warn the user if the code depends on its process, as by changed globals.
 
     Args:
         scope: Names the copy of the code to load. Attempts with the same scope share their globals.
@@ -70,7 +72,7 @@ def execute_watched(
                 return dry_job.DryJob(task, send, services).run(attempt)
             if is_walker:
                 return walker.walk(task, send, services)
-            # Only an ordinary attempt warns of random draws and changed globals, through `send_after_warnings`.
+            # Only an ordinary attempt warns of changed globals, through `send_after_warnings`.
             return execute(task, code, upstream, watch.send_after_warnings, services)
     finally:
         run_code.reset(token)
@@ -86,23 +88,41 @@ class _ProcessWatch:
     ) -> None:  # fmt: skip
         self._task, self._send, self._slot_claim = task, send, services.seat
         self._alone, self._wanted = alone, wanted
-        has_generators_to_itself = alone and not joins
-        self._draws = DrawWatch(has_generators_to_itself)  # finds unseeded draws from random generators
+        self._has_generators_to_itself = alone and not joins
         self._variables = VariableWatch()  # finds changes of globals
         # Finds addresses in the user's modules, such as a database's URL, that are not the same on this worker.
-        self.addresses = AddressWatch(lambda text: send(RunNotice(text, text)))
+        self.addresses = AddressWatch(self._on_other_address)
+        self._at_end = ExitStack()
+
+    def _on_other_address(self, text: str) -> None:
+        if self._wanted is not None:  # this is one of the lab's own workers, which stand in for the user's process
+            raise NoRetry(SchemaError(text))
+        self._send(RunNotice(text, text))
+
+    def _on_import(self, module: ModuleType) -> None:
+        generators.split_globals([module])
+        self.addresses.compare(module.__name__)  # so the import fails, before the node can use the wrong database
 
     def on_load(self, loaded: LoadedCode, packed_code: bytes) -> None:
-        """Note the state of the random generators and variables that some code uses, before that code runs."""
+        """Prepare the random generators, and note the state of the variables that some code uses, before it runs."""
         task = self._task
-        mentions_random = b"andom" in packed_code  # "random" or "Random"; other code is not searched
-        self._draws.watch(_references_of(loaded.fn, search=mentions_random))
+        if self._has_generators_to_itself:
+            mentions_random = b"andom" in packed_code  # "random" or "Random"; other code is not searched
+            unseed(_references_of(loaded.fn, search=mentions_random))
+            self._has_generators_to_itself = False  # a queue's other stages may be running when the next is loaded
+        for module in loaded.seeds:
+            with suppress(ImportError):  # a cluster may lack NumPy, and then no node draws from it
+                self._at_end.enter_context(generators.splitting(module))
         if self._slot_claim is not None:  # attempts that share its slot need to know whether it seeds the generators
             self._slot_claim.habits = partial(_habits_of, loaded.fn)
         # In a notebook, each rerun must get the globals as the cells define them, so look for changes to them. If the
         # attempt is not alone, other code may change them meanwhile, and the comparison would say nothing about it.
         if self._alone and task.in_notebook:
             self._variables.watch(loaded)
+        if self._wanted is not None and (own_modules := module_files.loads(modules_in(packed_code))):
+            generators.split_globals(sys.modules[name] for name in own_modules if name in sys.modules)
+            self.addresses.expect_unimported(facts_in(packed_code))
+            self._at_end.enter_context(watching_imports(own_modules, self._on_import))
         # Warn if this node may lack a setting of the user's program, because only another node's `setup=` makes it.
         if self._wanted is not None:
             # A queue's task loads the code of several stages, so the warning names the stage's function.
@@ -114,8 +134,6 @@ class _ProcessWatch:
         """Send a report of the attempt, after the warnings that are due by then."""
         task, send = self._task, self._send
         if type(message) is Succeeded:
-            for notice in self._draws.notices(task.node, task.label):
-                send(notice)
             for name in self._variables.end():
                 send(change_notice(task.node, task.label, name))
         elif type(message) is Failed and self._slot_claim is not None and self._slot_claim.warning:
@@ -123,10 +141,12 @@ class _ProcessWatch:
             send(RunNotice(f"{task.label} was blocked", self._slot_claim.warning))
         # Warn of addresses, such as a database's URL, that differ on this worker. They were compared when the code was
         # loaded, but the node may have imported further modules since.
-        self.addresses.compare()
+        if self._wanted is None:
+            self.addresses.compare()
         send(message)
 
     def end(self) -> None:
+        self._at_end.close()
         if self._slot_claim is not None:
             self._slot_claim.habits = CodeHabits  # an open connection may keep the claim, and must not keep the code
         self._variables.end()  # drops changed code from the cache, so that the next attempt gets fresh globals
@@ -150,10 +170,7 @@ def _habits_of(fn: Callable[..., Any]) -> CodeHabits:
 
 
 def _references_of(fn: Callable[..., Any], *, search: bool) -> References:
-    """Return the random generators and names that a function refers to. Without `search`, assume that it has none.
-
-    The result is cached even if it is empty, because it also records which warnings the user has had.
-    """
+    """Return the random generators and names that a function refers to. Without `search`, assume that it has none."""
     key = id(fn), search
     if (cache_entry := _cached_references.get(key)) is not None:
         _, references = cache_entry

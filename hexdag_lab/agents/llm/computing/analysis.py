@@ -270,7 +270,7 @@ class Analysis:
         computation = self._computation
         tools = calls.used_tools
         actions = [_action_text(call.tool_name, call.args_as_json_str()) for call in calls.actions_taken]
-        actions[:0] = map(masked_text, self._ctx.task.notes.actions)
+        actions[:0] = (masked_text(action.call) for action in self._ctx.task.notes.actions)
         if (earlier := computation.answer) is not None:
             tools = [*earlier.other_tools, *tools]
             actions = [*earlier.actions, *actions]

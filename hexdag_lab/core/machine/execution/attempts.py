@@ -29,6 +29,7 @@ from hexdag_lab.core.machine.answers import answers_above, computation_of, compu
 from hexdag_lab.core.machine.budget.limits import Purse, purse
 from hexdag_lab.core.machine.discussion import briefings
 from hexdag_lab.core.machine.discussion.goal_checks import follow_goal, needs_call
+from hexdag_lab.core.machine.notes import repeated_effects
 from hexdag_lab.core.machine.notes.looks import has_missed_note, start_again
 from hexdag_lab.core.machine.notes.older import dated_notes
 from hexdag_lab.core.machine.questions.questions import answered, ask, resume
@@ -77,6 +78,8 @@ def dispatch(step: Step, message: ms.Dispatch) -> None:
         recompute(step, needed_nodes)
     _record_completed_waves(step)
     if step.state.status is RunStatus.RUNNING:
+        if step.state.steps.note_restarts:
+            repeated_effects.ask_before_repeats(step)
         _submit(step)
     if not _has_nothing_to_do(step.state):
         return
@@ -333,6 +336,8 @@ def task_of(state: RunState, name: str) -> Task:
         failure=record.rescue,  # if set, the node's `on_error` runs instead of its function
         retries_left=max(spec.retries - record.failures, 0),
         retry_on=spec.retry_on,
+        reruns=record.reruns,
+        failures=record.failures,
         durable=durable,  # whether the result is stored
         calls=_call_settings(state),
         dry_run=state.dry_run,
@@ -604,7 +609,7 @@ def succeeded(step: Step, message: ms.Succeeded, record: NodeRecord) -> None:
     A node that has ended without reading a person's note starts again instead, and its result is discarded.
     """
     if has_missed_note(step.state, message.node):
-        return start_again(step, message.node, "it had ended")
+        return start_again(step, message.node, "it had ended", message.result)
     report = {name: getattr(message, name) for name in _RESULT_FIELDS}
     if record.spread is not None:  # a map that has run on several workers: their time counts too
         report["seconds"] += record.spread.seconds

@@ -6,7 +6,7 @@ from hexdag_lab.core.base.codec import record
 from hexdag_lab.core.machine.event import Event
 from hexdag_lab.core.runs.steps import SkipCause, StepIntent, StepOutcome, StepPlace
 
-from .record import FailedRunAction, StepEntry, StepState
+from .record import FailedRunAction, InheritedNo, StepEntry, StepState
 
 
 @record
@@ -164,6 +164,7 @@ class ActionsInherited(Event):
 
     actions: tuple[StepEntry, ...]
     of_failed_runs: tuple[FailedRunAction, ...] = ()
+    noes: tuple[InheritedNo, ...] = ()
 
 
 @record

@@ -215,6 +215,9 @@ def _actions_inherited(state: RunState, e: ev.ActionsInherited) -> RunState:
         scope = scope._replace(item=place.item, tools=scope.tools.set(entry.key, entry.id))
         steps = steps.with_entry(entry).with_scope(entry.node, place.scope, scope)
         steps = note_actor(steps, replace(entry, version=0))  # the first version may have renamed its node
+    for no in e.noes:
+        equal_noes = (*steps.inherited_noes.get(no.intent.digest, ()), no)
+        steps = steps._replace(inherited_noes=steps.inherited_noes.updated({no.intent.digest: equal_noes}))
     by_identity = steps.failed_run_actions
     for action in e.of_failed_runs:
         identity = action.entry.intent.identity

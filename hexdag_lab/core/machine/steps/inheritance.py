@@ -1,4 +1,4 @@
-"""Hands the actions of a run on to a fork or a study. Answers, votes and other steps stay behind."""
+"""Hands the actions of a run on to a fork or a study. A fork also gets people's noes. Other steps stay behind."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.runs.steps import EarlierSteps, StepOutcome
 
 from .passes import short_digest
-from .record import FailedRunAction, StepEntry
+from .record import FailedRunAction, InheritedNo, StepEntry
 from .replay_rules import RestartCounts
 
 MAX_IN_EVENT = 20  #: actions, because a store limits the size of a row
@@ -55,10 +55,12 @@ def _inherited(state: RunState, entry: StepEntry, seq: int) -> StepEntry:
     )
 
 
-def inherit(step: Step, actions: Sequence[StepEntry]) -> None:
+def inherit(step: Step, actions: Sequence[StepEntry], noes: Sequence[InheritedNo] = ()) -> None:
     """Journal them in a run that has just started."""
     for start in range(0, len(actions), MAX_IN_EVENT):
         step.emit(ev.ActionsInherited, actions=tuple(actions[start : start + MAX_IN_EVENT]))
+    for start in range(0, len(noes), MAX_IN_EVENT):
+        step.emit(ev.ActionsInherited, actions=(), noes=tuple(noes[start : start + MAX_IN_EVENT]))
     renamed = defaultdict[str, dict[str, str]](dict)
     for entry in actions:
         if entry.new_key:

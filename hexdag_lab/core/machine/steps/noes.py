@@ -1,8 +1,9 @@
-"""How far a no reaches outside queues: to the equal calls of other nodes, and up to a later note."""
+"""How far a no reaches outside queues: to the equal calls of other nodes and of forks, and up to a later note."""
 
 from __future__ import annotations
 
 import json
+from dataclasses import replace
 
 from hexdag_lab.core.base.secrets import masked_text
 from hexdag_lab.core.dag.notes import NodeNote
@@ -12,7 +13,7 @@ from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.core.runs.steps import StepIntent
 from hexdag_lab.core.votes.ballot import Ballot
 
-from .record import StepEntry
+from .record import InheritedNo, StepEntry
 
 
 def noes_of_people(vote: Proposal) -> list[Ballot]:
@@ -45,6 +46,44 @@ def rejections_elsewhere(state: RunState, node: str, intent: StepIntent) -> list
     last_yes = max((_decided_at(state, entry) for entry in by_people), default=0.0)
     standing = (entry for entry in rejections if _decided_at(state, entry) >= last_yes)
     return sorted(standing, key=lambda entry: entry.seq, reverse=True)
+
+
+def noes_to_inherit(state: RunState) -> tuple[InheritedNo, ...]:
+    """Return the noes of people that stand in a run, for its fork."""
+    noes = [no for equal_noes in state.steps.inherited_noes.values() for no in equal_noes if _stands(state, no)]
+    ids = (id_ for by_node in state.steps.voted.values() for of_node in by_node.values() for id_ in of_node)
+    by_vote = {entry.request: entry for entry in map(state.steps.entries.__getitem__, ids)}
+    for entry in sorted(by_vote.values(), key=lambda entry: entry.seq):
+        vote = state.proposals.get(entry.request)
+        if vote is not None and noes_of_people(vote):
+            intent = replace(entry.intent, arguments="", injected="")
+            no = InheritedNo(entry.node, intent, f"{describe_objections(vote)} (in run {state.run})")
+            if _stands(state, no, since=_decided_at(state, entry)):
+                noes.append(no)
+    return tuple(noes)
+
+
+def inherited_no(state: RunState, node: str, intent: StepIntent) -> str:
+    """Return who has rejected an equal call before this run was forked, and why; empty if nobody has."""
+    for no in reversed(state.steps.inherited_noes.get(intent.digest, ())):
+        if _is_about(no, node, intent) and _stands(state, no):
+            return no.text
+    return ""
+
+
+def _is_about(no: InheritedNo, node: str, intent: StepIntent) -> bool:
+    is_other_item = no.node == node and no.intent.place.root != intent.place.root
+    return not is_other_item and not _has_other_subject(no.intent, intent)
+
+
+def _stands(state: RunState, no: InheritedNo, since: float = 0.0) -> bool:
+    """Whether no person has approved that call since a time, so that it may have acted."""
+    if (steps_by_node := state.steps.voted.get(no.intent.digest)) is None:
+        return True
+    entries = _equal_steps(state, no.intent, set(steps_by_node))
+    tries = (entry for entry in entries if entry.may_have_acted and _is_about(no, entry.node, entry.intent))
+    approvals = (entry for entry in tries if state.proposals[entry.request].ballots_of_people)
+    return all(_decided_at(state, entry) < since for entry in approvals)
 
 
 def _equal_steps(state: RunState, intent: StepIntent, nodes: set[str]) -> list[StepEntry]:

@@ -14,6 +14,7 @@ from hexdag_lab.core.base.persistent.packed import PackedMap
 from hexdag_lab.core.base.speedups import wide
 from hexdag_lab.core.runs.action_diff import is_same_but_for_prose
 from hexdag_lab.core.runs.model_calls import CallReceipt
+from hexdag_lab.core.runs.reuse import Made
 from hexdag_lab.core.runs.steps import Arrival, SkipCause, StepIntent, StepOutcome, StepPlace
 
 from .replay_rules import RestartCounts
@@ -325,12 +326,21 @@ class FailedRunAction:
     entry: StepEntry
 
 
+@record
+class InheritedNo:
+    """A call that a person has rejected in the run that this one was forked from. `text` says who, and why."""
+
+    node: str
+    intent: StepIntent
+    text: str
+
+
 class NoteRestarts(NamedTuple):
     """What was at stake when notes started a node again. A note is given as the version that has brought it."""
 
     actions: FrozenDict[int] = FrozenDict()  #: by the id of an action that the node had begun, the note
     repeat_due: int = 0  #: the note for which a node with `effects=True` is about to run again
-    repeats: tuple[int, ...] = ()  #: the notes for which it has
+    result: Made | None = None  #: what it had made before, which a person may keep instead
 
 
 NEW_NODE = NodeSteps()
@@ -354,6 +364,7 @@ class StepRecord(NamedTuple):
         awaited: By request, the steps in `waits` that have it. `node_waits` has those that belong to no case.
         voted: Outside queues, `ScopeRecord.votes` for the whole run: by the digest of a call, the steps of each node.
         note_restarts: By node, for those that had begun actions or effects when a note started them again.
+        inherited_noes: In a fork, by the digest of their calls.
     """
 
     entries: LayeredMap[StepEntry] = LayeredMap({})
@@ -373,6 +384,7 @@ class StepRecord(NamedTuple):
     note_restarts: FrozenDict[NoteRestarts] = FrozenDict()
     #: By `StepIntent.identity`, those whose results no call of this run has got.
     failed_run_actions: LayeredMap[tuple[FailedRunAction, ...]] = LayeredMap({})
+    inherited_noes: FrozenDict[tuple[InheritedNo, ...]] = FrozenDict()
 
     def of_node(self, node: str) -> NodeSteps:
         return self.nodes.get(node, NEW_NODE)

@@ -36,7 +36,8 @@ from .equal_calls import match_by_injected
 from .failed_runs import ask_about_failed_run
 from .flagged_errors import flagged_try
 from .idempotency_keys import idempotency_key, last_try, new_idempotency_key
-from .noes import describe_later_note, describe_rejection, noes_of_people
+from .noes import describe_later_note, describe_rejection, inherited_no, noes_of_people
+from .note_restarts import is_told
 from .other_scopes import ask_about_other_scopes
 from .record import StepEntry
 from .replay_rules import UNCHANGED
@@ -205,7 +206,7 @@ class AnnouncedCall(AnnouncedStep):
             # People are asked about the call as it ran, and a retry repeats that.
             self.intent = replace(self.intent, correction=recorded.intent.correction)
         lapse = why_lapsed(self.current, recorded, self.intent)
-        needs_vote = self.intent.needs_vote or lapse is Lapse.MESSAGE or bool(rejections_of(self.current, self.intent))
+        needs_vote = self.intent.needs_vote or lapse is Lapse.MESSAGE or self._was_rejected()
         is_approved = not needs_vote or (is_same_call and lapse is None)
         is_retry = is_same_call or (recorded.has_raised_in_doubt and not doubt.may_be_another)
         # Voters who read "do not refund" have to know first whether the refund is paid.
@@ -282,10 +283,12 @@ class AnnouncedCall(AnnouncedStep):
         earlier = match_earlier(self.current, self.intent, left_out) or earlier_in_other_stage(
             self.current, self.intent
         )
-        was_rejected = bool(rejections_of(self.current, self.intent))
-        if left_out or earlier or was_rejected or self.intent.needs_vote or self._retries_corrected():
+        if left_out or earlier or self._was_rejected() or self.intent.needs_vote or self._retries_corrected():
             return self._put_to_vote(left_out, earlier)
         return self._run(idempotency_key(self.current, self.intent))
+
+    def _was_rejected(self) -> bool:
+        return bool(rejections_of(self.current, self.intent) or inherited_no(self.step.state, self.node, self.intent))
 
     def _retries_corrected(self) -> bool:
         """Whether the last try was corrected and has failed. The uncorrected values must not then run unasked."""
@@ -293,7 +296,11 @@ class AnnouncedCall(AnnouncedStep):
         return old is not None and old.state in ("raised", "unknown") and old.intent.correction is not None
 
     def _left_out(self) -> list[StepEntry]:
-        return [entry for entry in self.current.left_out() if entry.key != self.intent.key]
+        entries = (entry for entry in self.current.left_out() if entry.key != self.intent.key)
+        # An agent need not repeat what it was told of. But a call of the same tool may be that action in other words.
+        return [
+            entry for entry in entries if entry.intent.name == self.intent.name or not is_told(self.step.state, entry)
+        ]
 
     def _run(self, call: str, **fields: object) -> StepGrant:
         if self.may_only_replay:
@@ -321,6 +328,10 @@ class AnnouncedCall(AnnouncedStep):
             return self._take_earlier(earlier, answer)
         rejected_steps = rejections_of(self.current, intent)
         rejections = [self.step.state.proposals[entry.request] for entry in rejected_steps]
+        no_before_fork = inherited_no(self.step.state, self.node, intent)
+        earlier_no = no_before_fork
+        if rejections:
+            earlier_no = describe_rejection(self.step.state, self.node, rejected_steps[0])
         is_of_model = intent.name in self.current.scope.progress.asked_tools
         call = ProposedCall(
             self.node,
@@ -330,7 +341,7 @@ class AnnouncedCall(AnnouncedStep):
             intent.arguments,
             intent.digest,
             intent.code,
-            needs_person=self._why_person(left_out, earlier) or _why_person_after(rejections),
+            needs_person=self._why_person(left_out, earlier) or _why_person_after(rejections, no_before_fork),
             done_before=self._done_before(earlier) if differs else (),
             is_private=intent.is_private or _has_private_input(self.step.state, self.node, intent.place),
             earlier_run=self.step.state.steps.earlier_actions.get(intent.digest, ""),
@@ -340,7 +351,7 @@ class AnnouncedCall(AnnouncedStep):
             has_edited=intent.has_edited,
             tells_model=is_of_model and not intent.has_edited,
             speaker=intent.speaker,
-            earlier_no=describe_rejection(self.step.state, self.node, rejected_steps[0]) if rejections else "",
+            earlier_no=earlier_no,
             later_note=describe_later_note(self.step.state, self.node, rejected_steps[0]) if rejections else "",
         )
         if intent.place.stage:
@@ -404,9 +415,9 @@ class AnnouncedCall(AnnouncedStep):
         return self.record("done", request=request, replays=done.id, outcome=outcome)
 
 
-def _why_person_after(rejections: list[Proposal]) -> str:
+def _why_person_after(rejections: list[Proposal], no_before_fork: str) -> str:
     """No agent may overrule a person, and nobody may ask agents until one of them says yes."""
-    if any(map(noes_of_people, rejections)):
+    if no_before_fork or any(map(noes_of_people, rejections)):
         return "a person has rejected it before"
     if len(rejections) >= MAX_REJECTIONS:
         return f"it was rejected {MAX_REJECTIONS} times or more"

@@ -41,6 +41,7 @@ from . import rewind
 from .record import WHOLE_PROPOSAL, TrialPlan
 
 WAITS = "it waits for people or agents, and a trial is one attempt"
+HAS_EFFECTS = "it has effects=True, and this is a trial"
 
 
 def try_out(step: Step, m: ms.TryOut) -> None:
@@ -237,7 +238,9 @@ def _go_on(step: Step, id_: str) -> None:
     for name, tried in trial.nodes.items():
         if tried.state is not NodeState.WAITING:
             continue
-        if then is not None and name in then.dag and _is_ready(then, name):
+        if then is not None and name in then.dag and then.dag.nodes[name].effects:
+            _note(step, id_, name, replace(tried, state=NodeState.SKIPPED, why=HAS_EFFECTS))
+        elif then is not None and name in then.dag and _is_ready(then, name):
             inputs = inputs_of(then, name)
             sampled = any(up in trial.nodes and trial.nodes[up].sampled for up, _, _ in inputs)
             is_dry = any(up in trial.nodes and trial.nodes[up].used_dry_run for up, _, _ in inputs)
@@ -258,7 +261,7 @@ def _go_on(step: Step, id_: str) -> None:
         step.act(ef.Submit(tuple(tasks)))
     elif all(tried.state is not NodeState.RUNNING for tried in trial.nodes.values()):
         why = "the proposal has changed meanwhile" if trial.is_outdated else "one of its inputs is missing"
-        for name, tried in trial.nodes.items():
+        for name, tried in step.state.trials[id_].nodes.items():
             if tried.state is NodeState.WAITING:
                 _note(step, id_, name, replace(tried, state=NodeState.SKIPPED, why=why))
 
