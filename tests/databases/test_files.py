@@ -2,6 +2,8 @@
 
 import os
 import sqlite3
+import subprocess
+import sys
 from contextlib import closing
 from pathlib import Path
 
@@ -9,10 +11,12 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.lab.notebook.taken_answers import take_answer
+from hexdag_lab.testing.endpoint import in_turn
 from hexdag_lab.worker.databases.database import with_databases
-from tests.agents.llm.computing.kit import COMPUTES, add_analyst
+from tests.agents.llm.computing.kit import APPROVE, COMPUTES, add_analyst
+from tests.lab.notebook.asking_kit import compute
 
-from .kit import MORE, PATIENCE, SHOP, TOTAL, ask, attempts_at
+from .kit import MORE, PATIENCE, SHOP, SUM, TOTAL, ask, attempts_at
 
 CONNECT = {
     "sqlite": "import sqlite3\nshop = sqlite3.connect('my shop é.db')",
@@ -56,6 +60,9 @@ def test_a_cell_follows_its_database_without_a_model_and_its_code_can_be_taken(n
     prompt = team.server.asked[0].prompt.lower()
     assert all(word in prompt for word in (kind[:6], "purchases(id integer", "primary key", "references customers"))
     calls = team.calls
+    if kind == "duckdb":  # watching the file has left the notebook its lock
+        opened = subprocess.run([sys.executable, "-c", CONNECT[kind]], capture_output=True, text=True, check=False)
+        assert "lock" in opened.stderr
 
     notebook.cell(f"shop.execute({MORE!r}), shop.commit()")
     notebook.cell(TOTAL, "total")
@@ -115,6 +122,30 @@ def test_the_databases_in_a_folder_are_described(lab, serve, connect):
     assert (prompt.count("purchases(id INTEGER"), "'broken.db' cannot be read" in prompt) == (2, True)
 
 
+@computes
+def test_a_planner_gives_a_database_to_a_task(lab, serve, connect):
+    params = {"title": "Sum", "task": "Sum the purchases."}
+    step = {"do": "add analyst", "name": "new1", "after": ["shop"], "params": params}
+    planner = serve(in_turn({"reason": "One sum.", "steps": [step]}, APPROVE))
+    lab.add_agent(hx.LLMAgent("planner", model="scripted", url=planner.url, plans=True))
+    analyst = serve(lambda prompt: compute(f"Compute <{SUM}>{prompt}") if "run_python" in prompt else APPROVE)
+    lab.add_agent(hx.LLMAgent("analyst", model="scripted", url=analyst.url, python=True))
+    run = lab.start(goal="What is the total?", inputs={"shop": connect("sqlite")}, policy=hx.Majority())
+    assert list(run.wait(PATIENCE).values()) == [3]
+
+
+@pytest.mark.slow
+def test_a_live_run_follows_a_database_in_memory(notebook):
+    notebook.cells(CONNECT["sqlite in memory"], f"shop.executescript({SHOP!r})")
+    notebook.cell(f"@hx.node\ndef total(shop):\n    return {SUM}")
+    notebook.live("inputs={'shop': shop}")
+    assert notebook.get(f"total.result({PATIENCE})") == 3
+    notebook.cell(f"shop.execute({MORE!r})")
+    assert notebook.get(f"total.result({PATIENCE})") == 43
+    notebook.cell("shop.close()")
+    assert notebook.get(f"total.result({PATIENCE})") == 43
+
+
 def count_purchases(shops):
     return [len(shop.query("select * from purchases")) for shop in shops["all"]]
 
@@ -144,6 +175,14 @@ def test_a_connection_that_would_give_wrong_rows_is_refused(lab, connect, kind, 
     spoil(shop := connect(kind))
     with pytest.raises(hx.Refused, match=error):
         lab.start(hx.Dag.of(hx.node(count_purchases)), inputs={"shops": [shop]})
+
+
+def test_duckdb_may_have_rows_left_to_fetch_and_its_own_database_only_reads(connect):
+    shop = connect("duckdb")
+    shop.execute("from purchases").fetchone()
+    with pytest.raises(hx.HexdagError, match="only read"):
+        with_databases(shop).query("commit; delete from purchases")
+    assert len(hx.Database(shop).query("from purchases")) == 2
 
 
 def test_duckdb_in_memory_is_refused_with_a_way_to_save_it(connect):

@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.views.model.finding import finding_of
 from hexdag_lab.worker.databases import engines, server
 from hexdag_lab.worker.databases.database import with_databases
 from hexdag_lab.worker.surroundings.process import known_logins
@@ -183,6 +184,7 @@ def test_its_cell_always_runs_the_answer_and_the_password_goes_nowhere(notebook,
     notebook.cell(TOTAL, "total")
     assert (notebook.get(f"total.result({PATIENCE})"), team.calls) == (43, calls)
     assert notebook.get("total._run.state.inputs") == version
+    assert "ran on" in str(finding_of(notebook.get("total._run.view"), "total")["byline"])
 
     notebook.cells("total._run.report('report.html')", "code = total._run.code()", "lab.close()")
     files = [path.read_bytes().decode("latin-1") for path in Path().rglob("*") if path.is_file()]
@@ -219,5 +221,6 @@ def test_without_the_connection_results_stay_and_a_node_waits_for_it(
         until(lambda: run.state.nodes["answer"].state is hx.NodeState.SUSPENDED, seconds=PATIENCE)
         with pytest.raises(TimeoutError, match=f"answer waits for a connection to postgresql://clerk@.*/{shop}"):
             run.wait(0.1)
+        assert "waits for a connection" in str(finding_of(run.view, "answer"))
         hx.Database(engine_for(postgres.url(shop)))
         assert (run.wait(PATIENCE)["answer"], len(model.asked)) == (43, 2)

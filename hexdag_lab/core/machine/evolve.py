@@ -19,6 +19,7 @@ from hexdag_lab.core.dag.reloads import operations_after
 from hexdag_lab.core.proposals.turn import Discussion
 from hexdag_lab.core.runs.attempt_kind import fence_for_trial
 from hexdag_lab.core.runs.budget import begin_day, budget_of
+from hexdag_lab.core.runs.inputs import LOGIN
 from hexdag_lab.core.runs.question import Question
 from hexdag_lab.core.runs.rank import ranked
 from hexdag_lab.core.runs.reuse import UNUSED
@@ -606,6 +607,8 @@ def _node_resumed(state: RunState, event: ev.NodeResumed) -> RunState:
         waits_for="",
         why=f"{event.decision}: goes on",
     )
+    if old.waits_for.startswith(LOGIN):  # nobody has decided anything, and the node's code has not begun
+        record = record._replace(decision=old.decision, decisions=old.decisions)
     state = state._replace(nodes=state.nodes.set(event.node, record))
     return recount_upstreams(state, with_downs(state.dag, [event.node]))
 

@@ -25,7 +25,7 @@ from hexdag_lab.worker.process.withdrawal import Withdrawal
 from hexdag_lab.worker.steps.dry_guards import only_runs_nodes
 from hexdag_lab.worker.surroundings import applied as applied_settings
 from hexdag_lab.worker.surroundings.attempt import execute_watched
-from hexdag_lab.worker.surroundings.process import FILE_PREFIX, WorkerProcess, here, saved
+from hexdag_lab.worker.surroundings.process import FILE_PREFIX, WorkerProcess, here, known_logins, saved
 
 from . import internals
 from .lab_worker import LabWorker, actions_of, is_wanted, slots_of
@@ -206,7 +206,9 @@ class AttemptRunner:
         scope = f"{self._topic}/{task.run}"
         files = modules_in(code)
         wanted = self._wanted(surroundings)
-        if wanted is None:
+        if self._folder and surroundings.startswith(FILE_PREFIX):  # also on a worker with several threads
+            known_logins.update(saved(self._folder, surroundings).logins)
+        else:
             world = world._replace(gets_logins=False)
         held = self._held_modules(surroundings)
         if held is not None:  # code that two versions have in common must not share what it has imported

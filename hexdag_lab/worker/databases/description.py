@@ -12,8 +12,7 @@ from typing import NamedTuple
 
 from hexdag_lab.core.base.wording import counted, natural
 
-from .location import Location
-from .server import QueryFailed
+from .location import Location, QueryFailed
 
 MIN_GROUP = 4  #: tables whose names differ only in their digits
 

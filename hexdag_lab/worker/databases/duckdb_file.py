@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from hexdag_lab.core.runs.sandbox import GB
 
-from .location import Location, refusal
+from .location import Location, QueryFailed, refusal
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -75,26 +75,44 @@ class DuckDbLocation(Location):
 def locate_duckdb(connection: Any) -> DuckDbLocation:
     import duckdb
 
-    sql = "select path, readonly, txid_current() from duckdb_databases() where database_name = current_database()"
     try:
-        # `sql` leaves the rows alone that the user has yet to fetch.
-        path, is_read_only, transaction = connection.sql(sql).fetchall()[0]
-        (next_transaction,) = connection.sql("select txid_current()").fetchall()[0]
+        path, is_read_only, is_in_transaction = _state_of(connection)
     except duckdb.Error as error:
-        raise refusal(f"the DuckDB connection cannot be used ({error})", "connect again") from None
+        fix = "fetch the rest of its rows, or connect again"
+        raise refusal(f"the DuckDB connection cannot be used ({error})", fix) from None
     if not path or not Path(path).is_file():
         raise refusal("this DuckDB database is in memory, where no other process can read it", _HOW_TO_SAVE)
     location = DuckDbLocation(str(Path(path).resolve()))
     if not is_read_only:
         location.check_size()
-        if transaction == next_transaction:
+        if is_in_transaction:
             problem = "the DuckDB connection has an open transaction, whose changes no query would see"
             raise refusal(problem, "call its commit() or rollback() first")
     return location
+
+
+def _state_of(connection: Any) -> tuple[str | None, bool, bool]:
+    """Return the file of a connection's database, whether that is read-only, and whether a transaction is open."""
+    import duckdb
+
+    databases = "select path, readonly from duckdb_databases() where not internal"
+    try:
+        path, is_read_only = connection.sql(f"{databases} and database_name = current_database()").fetchall()[0]
+        first, second = (connection.sql("select txid_current()").fetchall() for _ in range(2))
+    except duckdb.Error:
+        # After `fetchone`, DuckDB 2 takes no other query. A new cursor does, but it knows nothing of a `use`.
+        with connection.cursor() as cursor:
+            rows = cursor.sql(databases).fetchall()
+        if len(rows) > 1:
+            raise
+        return *rows[0], False
+    return path, is_read_only, first == second
 
 
 def read_duckdb(connection: Any, sql: str) -> pd.DataFrame:
     from .tables import with_plain_values  # loads pandas, which is slow
 
     connection.execute("begin transaction read only")
+    if any(statement.type.name == "TRANSACTION" for statement in connection.extract_statements(sql)):
+        raise QueryFailed("a query may only read, so it cannot begin or end a transaction")
     return with_plain_values(connection.execute(sql).df())

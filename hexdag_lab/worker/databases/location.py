@@ -5,10 +5,14 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from typing import TYPE_CHECKING
 
-from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.errors import HexdagError, Refused
 
 if TYPE_CHECKING:
     import pandas as pd
+
+
+class QueryFailed(HexdagError):
+    """A query was refused, or its result is too large."""
 
 
 class Location(ABC):

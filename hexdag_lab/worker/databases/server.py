@@ -20,7 +20,7 @@ from hexdag_lab.pickling.stored_pickles import load_stored
 from hexdag_lab.worker.surroundings.process import known_logins
 
 from . import postgresql
-from .location import Location
+from .location import Location, QueryFailed
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -30,10 +30,6 @@ MAX_BYTES = 2 * GB  #: of one result, as text. The rows arrive outside the sandb
 FIRST_BATCH, MAX_BATCH_BYTES = 20, 16 * MB  #: rows that show how large a row is; bytes of each later batch
 CONNECT_SECONDS = 15
 _LESS = "filter or aggregate the rows in SQL"
-
-
-class QueryFailed(HexdagError):
-    """A server has refused a query, or its result is too large."""
 
 
 class ServerUnavailable(HexdagError):

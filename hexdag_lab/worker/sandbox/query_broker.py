@@ -17,7 +17,8 @@ from typing import TYPE_CHECKING
 
 from hexdag_lab.model_calls.broker.line import BrokerLine, line_of
 from hexdag_lab.pickling.stored_pickles import load_stored
-from hexdag_lab.worker.databases.server import QueryFailed, ServerLocation, ServerQuery, ServerUnavailable, route
+from hexdag_lab.worker.databases.location import QueryFailed
+from hexdag_lab.worker.databases.server import ServerLocation, ServerQuery, ServerUnavailable, route
 
 if TYPE_CHECKING:
     import pandas as pd

@@ -122,8 +122,6 @@ class WorkerProcess:
         if other:
             self._held.serve(wanted.modules or b"")
             end_joblib_pool()
-            known_logins.clear()
-            known_logins.update(wanted.logins)
         if other or _raw_environment() != self._variables:
             set_environment({**wanted.environment, "MPLBACKEND": settings.BACKEND})
             self._variables = dict(_raw_environment())
