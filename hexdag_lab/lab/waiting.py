@@ -38,6 +38,7 @@ from hexdag_lab.runtime.artifacts.results import Tell
 from hexdag_lab.runtime.publish.feed import Feed
 from hexdag_lab.runtime.thread import result
 from hexdag_lab.serialization import preview as previewing
+from hexdag_lab.worker.surroundings.process import known_logins
 
 from .kernel import deaf_in_cells, in_cell, in_main_thread
 
@@ -243,6 +244,7 @@ def people_only(state: RunState) -> str:
     waiting = [needed(state, proposal) for proposal in state.open_proposals()]
     waiting += [to_answer(state, question) for question in state.open_questions()]
     waiting += [f"{state.owner}, for {name}: {why_held(hold)}" for name, hold in open_holds(state).items()]
+    waiting += [f"{state.owner}, for {name}, which {why(state, name)}" for name in _without_login(state)]
     if state.short is not None and not waiting:
         return state.owner  # it stays paused until a person raises its budget
     return "; ".join(waiting) if waiting and all(waiting) else ""
@@ -265,7 +267,12 @@ def is_at_standstill(state: RunState) -> bool:
     if is_trying or state.dues or _needs_worker(state):
         return False
     has_votes = any(proposal.state is ProposalState.OPEN for proposal in proposals)
-    return has_votes or any(state.open_questions()) or bool(open_holds(state))
+    return has_votes or any(state.open_questions()) or bool(open_holds(state) or _without_login(state))
+
+
+def _without_login(state: RunState) -> list[str]:
+    """Return nodes that wait for a database's server, unless this process is about to give them its login."""
+    return [name for address, name in awaited_servers(state).items() if address not in known_logins]
 
 
 def has_busy_agents(state: RunState) -> bool:

@@ -136,7 +136,10 @@ class Tries:
 
     def without_code(self, value: Any) -> TriedFunction:
         """Store the value of an answer in words alone, which then stands in for a function."""
-        outcome = CodeOutcome(printed="", plots=(), value=value, error="", trace="", seconds=0.0, files=self.read_files)
+        files = self.read_files
+        if self._computation.has_server:  # no code can renew these words, so they say how old they are
+            files = replace(files, ran_at=self._computation.asked_at)
+        outcome = CodeOutcome(printed="", plots=(), value=value, error="", trace="", seconds=0.0, files=files)
         return TriedFunction(source="", outcome="", pictures=(), tried=self._stored(outcome))
 
     def result_to_propose(self, definition: TriedFunction) -> Tried:
