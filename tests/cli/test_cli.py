@@ -299,6 +299,16 @@ def test_the_dashboard_is_for_whoever_owns_the_runs(shell: Shell) -> None:
 
 
 @pytest.mark.slow
+def test_serve_says_who_has_joined_no_run(shell: Shell, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("hexdag_lab.views.web.dashboard.run", lambda server, ready: ready())
+    monkeypatch.setattr("hexdag_lab.views.web.dashboard.serve", lambda *_, **options: SimpleNamespace(port=5006))
+    with hx.Lab(pool="inline", store=f"sqlite:///{shell.home}/.hexdag/lab.db", owner="dana") as lab:
+        lab.start(hx.Dag.of()).wait(30)
+    assert "lea has joined no run" in shell("serve", "--port", "0", "--agent", "lea")
+    assert "joined no run" not in shell("serve", "--port", "0", "--agent", "dana")
+
+
+@pytest.mark.slow
 def test_serve_names_the_lab_beside_her_notebook(shell: Shell, monkeypatch: pytest.MonkeyPatch) -> None:
     def make_lab(folder: Path) -> None:
         hx.Lab(pool="inline", store=f"sqlite:///{folder}/.hexdag/lab.db").close()

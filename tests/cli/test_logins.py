@@ -83,12 +83,12 @@ def test_the_name_of_a_file_that_was_moved_is_no_password(shell: Shell, users: P
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("users")
-def test_panels_server_gives_the_owner_a_token_and_shows_another_host_nothing_without_it(shell: Shell) -> None:
+def test_panels_server_gives_the_owner_a_token_and_shows_nothing_without_it(shell: Shell) -> None:
     server, address = served_by_panel(shell)
-    assert shows(RUN, address)
+    assert RUN not in page(address)
     agent, token = re.findall(r"to vote as (\S+), .*token=(\S+)", line_with("token=", server))[0]
     assert agent == "dana"
-    for headers in ELSEWHERE:
+    for headers in [{}, *ELSEWHERE]:
         for query in ("", "?token=guess"):
             text = page(address + query, headers=headers)
             assert ("This lab is not public" in text, RUN in text) == (True, False)

@@ -54,7 +54,7 @@ FIRST_WITHIN = 1.2  #: seconds that a page waits for its first messages; then it
 PAGES = ("Decide", "Run", "Studies", "Runs", "Compare", "Agents", "Workers", "Drafts")
 REVIEW = "Review"  #: the page of one proposal, which the navigation does not list
 ORPHANED = (
-    "Run {0} has no leader, so its nodes do not run: its program has ended. A vote is saved, and counts if the run "
+    "Run {0} has no leader, so its nodes do not run. Its program has ended. A vote is saved, and counts if the run "
     f"continues within {LIFETIME // 60} minutes. To continue it: hexdag-lab attach {{0}}"
 )
 
