@@ -16,6 +16,7 @@ from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanE
 import hexdag_lab as hx
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.runs.value import ValueRef
+from hexdag_lab.runtime.notices.notices import notices
 from hexdag_lab.runtime.publish import tracing
 from hexdag_lab.runtime.publish.tracing import TracedSpans
 from tests.runtime.kit import open_gate, pass_gate, until
@@ -128,7 +129,7 @@ def test_a_long_run_is_caught_up_with_without_the_loss_of_a_span() -> None:
 
     exporter, provider, events = Slow(), TracerProvider(), past(3_000)
     provider.add_span_processor(BatchSpanProcessor(exporter, max_queue_size=600, max_export_batch_size=600))
-    TracedSpans(lambda after: events[after:], provider).catch_up()
+    TracedSpans(lambda after: events[after:], provider, lambda node: False).catch_up()
     provider.shutdown()
     assert len(exporter.get_finished_spans()) == 3_000
 
@@ -137,7 +138,7 @@ def test_a_collector_that_does_not_answer_is_waited_for_once(monkeypatch: pytest
     monkeypatch.setattr(tracing, "SLOW_FLUSH", 0.0)
     provider, events, flushed = TracerProvider(), past(1_500), []
     monkeypatch.setattr(provider, "force_flush", lambda: flushed.append(time.sleep(0.001)))
-    TracedSpans(lambda after: events[after:], provider).catch_up()
+    TracedSpans(lambda after: events[after:], provider, lambda node: False).catch_up()
     assert len(flushed) == 1
 
 
@@ -148,3 +149,22 @@ def test_without_the_extra_it_says_what_to_install(monkeypatch: pytest.MonkeyPat
         run.wait(20)
         with pytest.raises(hx.HexdagError, match=r"pip install '\.\[otel\]'"):
             run.trace()
+
+
+KEY = "sk-proj-" + "Made0Up1For2This3Test4" * 2
+
+
+def test_neither_spans_nor_notices_have_keys_or_the_texts_of_a_hidden_node(lab, provider, exporter) -> None:
+    def log_in():
+        raise PermissionError("wrong key sk-proj-" + "Made0Up1For2This3Test4" * 2)
+
+    rows = hx.NodeSpec("rows", lambda: ["Ann Miller"], preview=False)
+    run = lab.start(hx.Dag.of(rows, hx.NodeSpec("ages", lambda rows: int(rows[0])), hx.NodeSpec("log_in", log_in)))
+    with pytest.raises(hx.RunFailed):
+        run.wait(60)
+    run.trace(provider)()
+
+    spans = str([span.to_json() for span in exporter.get_finished_spans()])
+    bodies = str([notice.body for notice in notices(run.state, time.time(), since=0)])
+    for text in (spans, bodies):
+        assert [part in text for part in ("ValueError", "wrong key", "Ann Miller", KEY)] == [True, True, False, False]

@@ -169,6 +169,13 @@ class Dag:
         """Return the same graph with another version number."""
         return self._make(self._maps, version, self._ancestry, self._waves)
 
+    def with_equal_specs(self, specs: Iterable[NodeSpec]) -> Dag:
+        """Return the same version of the graph with other specs, which differ only in what no digest covers.
+
+        :meta private:"""
+        entries = {spec.name: self.entries[spec.name]._replace(spec=spec) for spec in specs}
+        return self._make((self.entries.update(entries), self._places), self.version, self._ancestry, self._waves)
+
     # -- content
 
     @property

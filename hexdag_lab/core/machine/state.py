@@ -237,6 +237,9 @@ class RunState(NamedTuple):
     steps: StepRecord = StepRecord()  #: what each scope has done, and what it waits for
     trial_records: FrozenDict[TrialRecord] = FrozenDict()  #: trial -> its plan, items and steps
 
+    #: the nodes whose results were hidden after their code was stored, until they get other code
+    hidden: frozenset[str] = frozenset()
+
     # -- Goals and dry runs
     discussion: Discussion = Discussion()  #: the run's goal, and what agents were asked and have answered
     dry_run: DryRun | None = None  #: set if the run only lists its actions
@@ -343,6 +346,10 @@ class RunState(NamedTuple):
         """The nodes that a hold covers, and that have yet to run. Clean-up is left out: it must not wait for days."""
         names = self.dag.below(hold.node) if hold.node in self.dag else frozenset()
         return [name for name in names if self.nodes[name].state not in SETTLED and name not in self.cleanups]
+
+    def hides_result(self, name: str) -> bool:
+        """Whether the journal says that a node's result is hidden. Otherwise only its code and its records tell."""
+        return name in self.hidden or (name in self.dag and self.dag.nodes[name].hides_result)
 
     def readers_of_note(self, proposal: Proposal) -> list[Seat]:
         """Return the agents whose notes a proposal adds to or removes. They have no vote on what they are told."""

@@ -13,6 +13,7 @@ from urllib.parse import parse_qsl, urlencode, urlsplit, urlunsplit
 
 from hexdag_lab.core.base.canon import hash_of
 from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.wording import counted, duration, listed
 from hexdag_lab.core.evidence.digits import margin_of, rounded_pair
 from hexdag_lab.core.machine.explain.approvals import describe_change
@@ -21,6 +22,7 @@ from hexdag_lab.core.machine.explain.new_rules import rules_alert
 from hexdag_lab.core.machine.explain.outcome import describe_outcome, revert_advice
 from hexdag_lab.core.machine.explain.review import new_code, set_by_hand
 from hexdag_lab.core.machine.explain.title import change_without_reasons
+from hexdag_lab.core.machine.hiding import NOT_SHOWN, is_private, nodes_of
 from hexdag_lab.core.machine.proposals.tool_voters import people_who_decide_calls
 from hexdag_lab.core.machine.questions.questions import may_answer, unanswered
 from hexdag_lab.core.machine.queues.groups import holding_cases
@@ -50,6 +52,8 @@ WORSE = "worse"  #: the kind of a notice that more cases go wrong since a change
 APPROVALS = "approvals"  #: the kind of a warning that a change touches `approve=`
 WAITED = "waited"  #: the field of a reminder that has the seconds for which its request has waited
 RULES = "rules"  #: that of a warning that somebody has lost a say
+#: the fields with words of people, agents or nodes, which may quote a key
+_TEXTS = frozenset({"summary", "action", "title", "reason", "effect", "options", "otherwise", "study", APPROVALS})
 
 
 class NoticeKind(StrEnum):
@@ -102,7 +106,19 @@ def notices(state: RunState, now: float, since: float = inf) -> Iterator[Notice]
     For a resting run there is a notice if it came to rest after `since`. A study has one if its control finds
     something, if it is idle, and if it ends without a proposal, because its run tells of a proposal."""
     for notice in _notices(state, now, since):
-        yield notice._replace(body={**notice.body, "dry_run": True}) if state.dry_run else notice
+        body = {key: _masked(value) if key in _TEXTS else value for key, value in notice.body.items()}
+        yield notice._replace(body={**body, "dry_run": True} if state.dry_run else body)
+
+
+def _masked(value: Any) -> Any:
+    if isinstance(value, list):
+        return [_masked(each) for each in value]
+    return masked_words(value) if isinstance(value, str) else value
+
+
+def _cut(text: str) -> str:
+    """Mask a text before it is cut, because half a key is no longer recognised."""
+    return masked_words(text)[:WORDS]
 
 
 def _notices(state: RunState, now: float, since: float) -> Iterator[Notice]:
@@ -346,7 +362,7 @@ def _notice(told: NoticeKind, state: RunState, proposal: Proposal, seat: Seat, n
         "action": proposal.action,
         "title": change_without_reasons(state, proposal),
         "by": proposal.proposer,
-        "reason": proposal.reason[:WORDS],
+        "reason": _cut(proposal.reason),
         "effect": None if proposal.effect is None else str(proposal.effect),
         "new_code": list(new_code(state, proposal)[:MOST_NAMES]),
         "set_by_hand": [*set_by_hand(proposal.changeset), *sorted(proposal.changeset.inputs)][:MOST_NAMES],
@@ -355,6 +371,8 @@ def _notice(told: NoticeKind, state: RunState, proposal: Proposal, seat: Seat, n
         "deadline": due,
         "otherwise": seat.otherwise and seat.otherwise.value,
     }
+    if any(is_private(state, name) for name in nodes_of(proposal)):
+        body["reason"] = NOT_SHOWN if proposal.reason else ""
     if call is not None and call.speaker:
         body["speaker"] = call.speaker
     if proposal.touches_approve:
@@ -373,27 +391,38 @@ def _question(told: NoticeKind, state: RunState, question: Question, seat: Seat)
     id_ = f"{question.id}/{seat.id}/{told}/{question.number}"
     body = {
         "schema": 1, "id": id_, "type": told.value, "person": seat.id, "run": state.run, "question": question.id,
-        "kind": "question", "summary": question.ask.text[:WORDS], "by": question.node,
+        "kind": "question", "summary": _cut(question.ask.text), "by": question.node,
         "options": [str(option) for option in question.ask.options], "opened_at": question.at,
         "deadline": question.due, "otherwise": question.ask.default,
     }  # fmt: skip
+    is_hidden = is_private(state, question.node)
+    if is_hidden:
+        body |= {"summary": f"a question that is {NOT_SHOWN}", "options": [], "otherwise": None}
     if question.ask.item is None:
         return Notice(id_, body)
-    body["item"] = str(question.ask.item)[:WORDS]
+    if not is_hidden:
+        body["item"] = _cut(str(question.ask.item))
     return Notice(id_, body, f"{state.run} {question.node} {seat.id} {told}")
 
 
 def _at_rest(state: RunState) -> Notice:
     """How a run has ended, for its owner. Clean-up that failed is a failure, too: something may be left running."""
-    failed = [f"{name}: {rec.failure}" for name, rec in state.nodes.items() if rec.state is NodeState.FAILED]
+    failed = [_failure_text(state, name) for name, rec in state.nodes.items() if rec.state is NodeState.FAILED]
     unclean = any(state.nodes[name].state is NodeState.FAILED for name in state.cleanups)
     told = NoticeKind.FAILED if state.status is RunStatus.FAILED or unclean else NoticeKind.RESTS
     id_ = f"{state.run}/{told}/{state.ran:.3f}"  # a new id each time that the run comes to rest
     body = {
         "schema": 1, "id": id_, "type": told.value, "person": state.owner, "run": state.run, "kind": "run",
-        "summary": f"run {state.run} is {status_text(state)}", "by": state.owner, "reason": "; ".join(failed)[:WORDS],
+        "summary": f"run {state.run} is {status_text(state)}", "by": state.owner, "reason": _cut("; ".join(failed)),
     }  # fmt: skip
     return Notice(id_, body)
+
+
+def _failure_text(state: RunState, name: str) -> str:
+    failure = state.nodes[name].failure
+    if failure is not None and is_private(state, name):
+        return f"{name}: {failure.kind}: {NOT_SHOWN}"
+    return f"{name}: {failure}"
 
 
 def _control_found(state: RunState, study: StudyState, outcome: ControlOutcome) -> Notice:

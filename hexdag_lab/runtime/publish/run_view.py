@@ -902,9 +902,12 @@ def actions_in(view: RunView, *, previews: bool) -> list[RecordedStep]:
 def hides_result(view: RunView, name: str) -> bool:
     """Whether a node has a `preview` option. A spec from the journal lacks it, so its traces are looked for too."""
     spec = view.dag.nodes[name]
-    if spec.preview not in (None, True) or (spec.source is not None and "preview" in dict(spec.source.options)):
-        return True
-    return view.result_preview(name).kind == "none"
+    return spec.preview is False or has_preview_function(spec) or view.result_preview(name).kind == "none"
+
+
+def has_preview_function(spec: NodeSpec) -> bool:
+    """Whether a node chooses its own preview. Of a spec from the journal, only the source tells."""
+    return callable(spec.preview) or (spec.source is not None and "preview" in dict(spec.source.options))
 
 
 def why_no_text(view: RunView, entry: CallEntry) -> str:

@@ -17,8 +17,10 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.events import AnyEvent
+from hexdag_lab.core.machine.hiding import NOT_SHOWN, nodes_of
 from hexdag_lab.core.machine.model_calls.evolve_calls import receipt_of, source_of
 from hexdag_lab.core.proposals.proposal import TERMINAL, ProposalState
 from hexdag_lab.core.runs.model_calls import CallReceipt, CallSource
@@ -56,9 +58,12 @@ assert set(_DECIDED.values()) == TERMINAL
 
 
 class TracedSpans:
-    """Call it with each event. `events(after)` gives those that it has missed."""
+    """Call it with each event. `events(after)` gives those that it has missed.
 
-    def __init__(self, events: Events, provider: Any = None) -> None:
+    A collector is another host. So keys are masked, and texts about a node that `is_private` are left out.
+    """
+
+    def __init__(self, events: Events, provider: Any, is_private: Callable[[str], bool]) -> None:
         try:
             from opentelemetry import trace
         except ImportError as error:
@@ -73,6 +78,8 @@ class TracedSpans:
         self._nodes: dict[str, Any] = {}
         self._attempts: dict[str, int] = {}
         self._proposals: dict[str, Any] = {}
+        self._is_private = is_private
+        self._private_proposals: set[str] = set()
         self._opened: dict[str, float] = {}
         self._tools: dict[str, Any] = {}
 
@@ -121,14 +128,15 @@ class TracedSpans:
                 self._voted(event)
             case ev._Moved() if type(event) in _DECIDED:
                 span = self._proposals.pop(event.proposal, None)
-                self._end(span, event.at, state=_DECIDED[type(event)].value, why=event.why, decided_by=event.by)
+                why = NOT_SHOWN if event.proposal in self._private_proposals else event.why
+                self._end(span, event.at, state=_DECIDED[type(event)].value, why=why, decided_by=event.by)
             case _:
                 self._about_nodes(event)
 
     # -- nodes
 
     def _node_started(self, event: ev.NodeStarted) -> None:
-        self._node_ended(event.node, event.at, event.why or "it began again")
+        self._node_ended(event.node, event.at, self._shown(event.node, event.why) or "it began again")
         attempt = self._attempts[event.node] = self._attempts.get(event.node, 0) + 1
         about = {"node": event.node, "attempt": attempt, "worker": event.worker, "version": event.version}
         self._nodes[event.node] = self._begun(f"node {event.node}", event.at, self._run_span, about)
@@ -140,9 +148,10 @@ class TracedSpans:
                 kept = {"state": "SUCCEEDED", "bytes": event.result.size, "kept": event.result.where}
                 self._end(self._nodes.pop(event.node, None), event.at, **kept)
             case ev.NodeFailed():
-                self._node_ended(event.node, event.at, str(event.failure), "FAILED")
+                error = f"{event.failure.kind}: {NOT_SHOWN}" if self._is_private(event.node) else str(event.failure)
+                self._node_ended(event.node, event.at, error, "FAILED")
             case ev.NodeRetrying():
-                self._node_ended(event.node, event.at, event.why, "READY")
+                self._node_ended(event.node, event.at, self._shown(event.node, event.why), "READY")
             case ev.NodeSuspended():
                 self._end(self._nodes.pop(event.node, None), event.at, state="SUSPENDED", waits_for=event.waits_for)
             case ev.NodeMoved():
@@ -151,19 +160,30 @@ class TracedSpans:
                 self._nodes[event.node].add_event("safe point", {"number": event.number}, _nanoseconds(event.at))
             case ev.AttemptsWithdrawn():
                 for name in event.nodes:
-                    self._end(self._nodes.pop(name, None), event.at, state="WITHDRAWN", why=event.why)
+                    self._end(
+                        self._nodes.pop(name, None), event.at, state="WITHDRAWN", why=self._shown(name, event.why)
+                    )
             case ev.VersionCommitted():
                 for name in (*event.restarted, *event.rerun, *event.changeset.removed):
-                    self._end(self._nodes.pop(name, None), event.at, state="WITHDRAWN", why=event.reason)
+                    why = NOT_SHOWN if event.proposal in self._private_proposals else self._shown(name, event.reason)
+                    self._end(self._nodes.pop(name, None), event.at, state="WITHDRAWN", why=why)
             case ev.RunAttached():
                 for name in list(self._nodes):
                     self._node_ended(name, event.at, "its controller is gone")
+
+    def _shown(self, node: str, text: str) -> str:
+        return NOT_SHOWN if text and self._is_private(node) else text
+
+    def _item_name(self, node: str, item: object) -> str | None:
+        if item is None:
+            return None
+        return str(item) if isinstance(item, int) else self._shown(node, str(item))  # the key of a dict is data
 
     def _node_ended(self, name: str, at: float, why: str, state: str = "LOST") -> None:
         """Ends the span of an attempt with the error `why`."""
         span = self._nodes.pop(name, None)
         if span is not None:
-            span.set_status(self._api.StatusCode.ERROR, why)
+            span.set_status(self._api.StatusCode.ERROR, masked_words(why))
             self._end(span, at, state=state, why=why)
 
     def _called(self, call: CallReceipt, source: CallSource, at: float, *, is_lost: bool = False) -> None:
@@ -178,7 +198,7 @@ class TracedSpans:
         )
         if call.error:
             span.set_status(self._api.StatusCode.ERROR, call.error)
-        item = None if source.item is None else str(source.item)
+        item = self._item_name(source.node, source.item)
         cost = None if call.cost is None else float(call.cost)
         marks = {"replayed": call.replayed, "is_estimate": call.is_estimate, "is_lost": is_lost}
         self._end(span, at, call=call.id, node=source.node, item=item, cost=cost, **marks)
@@ -198,7 +218,7 @@ class TracedSpans:
         if event.state == "waiting" or event.step.id in self._tools:
             return
         step = event.step
-        item = None if step.place.item is None else str(step.place.item)
+        item = self._item_name(event.node, step.place.item)
         about = {"node": event.node, "item": item, "kind": step.kind, "replayed": bool(event.replays)}
         parent = self._nodes.get(event.node, self._run_span)
         span = self._begun(f"execute_tool {step.name}", event.at, parent, about | {"proposal": event.request})
@@ -223,6 +243,9 @@ class TracedSpans:
     def _proposal_made(self, event: ev.ProposalMade) -> None:
         p = event.proposal.without_call_text()
         about = {"proposal": p.id, "by": p.by, "kind": p.kind, "summary": p.summary, "reason": p.reason}
+        if any(map(self._is_private, nodes_of(p))):
+            self._private_proposals.add(p.id)
+            about["reason"] = p.reason and NOT_SHOWN
         self._proposals[p.id] = self._begun(f"proposal {p.kind}", event.at, self._run_span, about)
         self._opened[p.id] = event.at
 
@@ -285,8 +308,9 @@ def _gen_ai_attributes(call: CallReceipt, source: CallSource) -> dict[str, Any]:
 
 
 def _attributes(about: Mapping[str, Any]) -> dict[str, Any]:
-    """Attributes under our own names, without empty ones."""
-    return {f"hexdag.{name}": value for name, value in about.items() if value not in ("", None)}
+    """Attributes under our own names, without empty ones and without keys."""
+    values = {name: masked_words(value) if isinstance(value, str) else value for name, value in about.items()}
+    return {f"hexdag.{name}": value for name, value in values.items() if value not in ("", None)}
 
 
 def _nanoseconds(at: float) -> int:

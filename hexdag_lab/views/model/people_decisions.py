@@ -10,11 +10,12 @@ from hexdag_lab.core.base.wording import listed
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.discussion.events import TurnBegan
 from hexdag_lab.core.machine.explain.title import title_of
+from hexdag_lab.core.machine.hiding import is_private
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.core.runs.question import WAS_DONE, Ask, Question
 
-from .findings import MAX_REASON, MAX_TITLE, PersonDecision, decisions_of_people, is_hidden, node_title
+from .findings import MAX_REASON, MAX_TITLE, PersonDecision, decisions_of_people, node_title
 from .tool_calls import is_person
 from .wording import clean
 
@@ -81,7 +82,7 @@ def _answer(state: RunState, answer: ev.QuestionAnswered | Question, ask: Ask, a
     if ask.takes_result:  # its text and the given result are as private as the call's arguments
         option = value if isinstance(value, str) else WAS_DONE
         return _decision(at, answer.by, "answered", f"whether an action of {title} was done", option)
-    if any(is_hidden(version.dag, answer.node) for version in state.versions):
+    if is_private(state, answer.node):
         return _decision(at, answer.by, "answered", f"a question of {title}", "")
     text = value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)
     return _decision(at, answer.by, "answered", f"“{ask.text}” in {title}", text)

@@ -8,6 +8,7 @@ from dataclasses import replace
 import pytest
 
 from hexdag_lab.core.base.errors import NotAllowed
+from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.explain.why import why
 from hexdag_lab.core.votes.agent import Role, Seat
@@ -271,6 +272,16 @@ def test_under_a_named_policy_a_proposal_that_holds_nodes_waits_for_people(dag, 
     lab = held(dag, policy=policy, seats=members)
     lab.propose("p", lab.change().add_node(spec("more")), "scout", cause="research")
     returns(lab)
+    lab.tick(3600)
+    assert lab.state.proposals["p"].state == state
+
+
+@pytest.mark.parametrize(("policy", "state"), [(solo(), "OPEN"), (OwnerDecides() & Deadline(600), "EXPIRED")])
+def test_under_a_named_policy_a_plan_waits_for_people(policy, state):
+    lab = Diary(Dag.of(), policy=policy, goal="find out")
+    lab.start(seats=(ADA, Seat("hal", Role.EXECUTOR, replies="here", plans=True)))
+    (turn,) = lab.state.discussion.open
+    lab.propose("p", lab.change().add_node(spec("look")), "hal", turn=turn.id)
     lab.tick(3600)
     assert lab.state.proposals["p"].state == state
 

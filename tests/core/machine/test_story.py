@@ -94,6 +94,7 @@ SENTENCES = [
     (ev.RunPaused(1, 0.0, "ada"), "paused by ada"),
     (ev.HoldBegan(2, 0.0, "fit", 1, "scout", 1, 60.0), "the nodes below fit wait for scout"),
     (ev.HoldAnswered(3, 0.0, "fit", 1, "scout", 1, "p1"), "the nodes below fit wait for the decision on p1"),
+    (ev.ResultsHidden(4, 0.0, ("fit",), "ada"), "ada hides the results of fit"),
     (ev.HoldFailed(4, 0.0, "fit", 1, "scout", 1, "q1"), "the nodes below fit wait for the answer to q1"),
     (ev.HoldRenewed(4, 0.0, "fit", 1, "scout", 1), "scout is asked again about fit"),
     (ev.HoldEnded(4, 0.0, "fit", 1, "scout", 1, "why"), "the nodes below fit no longer wait for scout: why"),

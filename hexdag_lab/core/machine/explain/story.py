@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.safe_text import safe_line
-from hexdag_lab.core.base.wording import counted, span, spell_cost
+from hexdag_lab.core.base.wording import counted, listed, span, spell_cost
 from hexdag_lab.core.evidence.digits import margin_of, rounded_score
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.proposals.tool_voters import visible_to
@@ -339,6 +339,8 @@ def _about_node(event: ev.AnyEvent) -> str:  # noqa: C901
             return f"{_held_nodes(event.node)} wait for {event.agent}"
         case ev.HoldAnswered():
             return f"{_held_nodes(event.node)} wait for the decision on {event.proposal}"
+        case ev.ResultsHidden():
+            return f"{event.by} hides the results of {listed(event.nodes)}"
         case ev.HoldFailed():
             return f"{_held_nodes(event.node)} wait for the answer to {event.question}"
         case ev.HoldRenewed():
