@@ -222,7 +222,7 @@ class Lab:
         how: dict[str, Any] = {"region": region, "grouping": grouping, "capabilities": offers}
         given: dict[str, Any] = {"pool": pool, "blobs": blobs, "workers": workers, "threads": threads}
         given |= {"standby": standby, "owner": None if owner is None else name_of(owner), "regions": regions}
-        given |= {"previews": previews, **how}
+        given |= how
         with registry.LOCK:
             if hasattr(self, "_connection"):  # the lab of this store is open: only settings for later runs can change
                 registry.warn_of_ignored(given, {**self._given, "owner": self.owner.id}, type(self).__init__)
@@ -230,6 +230,8 @@ class Lab:
                 self.tool_policy = tool_policy_of(tool_policy) or self.tool_policy
                 self.catalog = catalog or self.catalog
                 self._use_models(models)
+                if not previews:
+                    self._hide_previews()
                 if leader:
                     self._connection.must_lead("lead it")
                 if controller == "process" and self.leads:
@@ -278,6 +280,11 @@ class Lab:
             return super().__new__(cls)
 
     wraps(__init__, assigned=())(__new__)  # so that `hx.Lab?` shows all parameters
+
+    def _hide_previews(self) -> None:
+        self._connection.shipping.previews = False
+        for run_id in self._connection.held.unfinished():
+            runs.hide_previews(self._connection, run_id)
 
     def _use_models(self, models: Models | None) -> None:
         self._connection.models = models or self._connection.models

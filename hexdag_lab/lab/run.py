@@ -40,6 +40,7 @@ from hexdag_lab.core.dag.node import name_of as node_name
 from hexdag_lab.core.dag.options import Amount, exact
 from hexdag_lab.core.dag.structure.entry import existing_nodes
 from hexdag_lab.core.dag.tasks import is_task, task_of
+from hexdag_lab.core.machine import hiding
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.answers import computes, run_inputs_for, takes_all_inputs
 from hexdag_lab.core.machine.discussion import follow_ups
@@ -75,7 +76,7 @@ from hexdag_lab.runtime.publish.conversations import conversation as conversatio
 from hexdag_lab.runtime.publish.conversations import reader as conversation_reader
 from hexdag_lab.runtime.publish.feed import Feed
 from hexdag_lab.runtime.publish.node_output import Line
-from hexdag_lab.runtime.publish.run_view import NodeView, RunView, diff_in, step_reader
+from hexdag_lab.runtime.publish.run_view import NodeView, RunView, diff_in, has_preview_function, step_reader
 from hexdag_lab.runtime.publish.step_list import RecordedStep
 from hexdag_lab.serialization import item_source
 from hexdag_lab.serialization import preview as previewing
@@ -97,7 +98,6 @@ from .connection.owner_names import namespaces_of
 from .corrected_keys import with_corrected_keys, with_held_code
 from .inputs import checked_place, inputs_of
 from .kernel import in_cell, public_names
-from .late_hiding import warn_of_late_hiding
 from .notebook.live_graph import REPEAT_AT_ONCE, LiveGraph, check_other_followers, live_graph_of
 from .queues import refusals as queue_refusals
 from .reloading import reload_change
@@ -110,6 +110,7 @@ from .results import (
     warn_of_outdated,
     warn_user,
 )
+from .runs import hide_results
 from .spending import SpendingAnswers
 from .study import opening as study_opening
 from .study import study as study_api
@@ -717,12 +718,12 @@ class Run:
         Example:
             >>> run.reload(fit, rerun=True).wait()
         """
+        hide_results(self._connection, self.id, [spec_of(fn)])
         state = self.state
         change = reload_change(self._connection, state, fn, rerun=bool(rerun))
         if (spec := spec_of(fn)).name in change.changed:
             for remark in dead_defaults(state.dag.nodes[spec.name], spec):
                 warnings.warn(remark, stacklevel=2)
-        warn_of_late_hiding(state, [spec])
         if change.nodes or change.edges:
             return self.propose(
                 change,
@@ -1188,10 +1189,12 @@ class Run:
                 else item_source.each_of(validate, value, f"{name}: the value to be set")
             )
         kept = shipping.keep(value)
-        text = "" if kept.codec == "json" and kept.inline is not None else whole_value(value)
+        is_hidden = self.state.hides_result(name) or not (shipping.previews or has_preview_function(spec))
+        is_plain = kept.codec == "json" and kept.inline is not None
+        text = "" if is_hidden or is_plain else whole_value(value)
         return self.proposed(
             by,
-            other_results.set_by_hand(self.state, name, kept, who, reason, text),
+            other_results.set_by_hand(self.state, name, kept, who, reason, text, is_hidden=is_hidden),
             reason,
             in_reply_to=in_reply_to,
             title=title,
@@ -1583,7 +1586,7 @@ class Run:
         Returns:
             A function that ends the tracing.
         """
-        spans = tracing.TracedSpans(self.events, provider)
+        spans = tracing.TracedSpans(self.events, provider, lambda node: hiding.is_private(self.state, node))
         stop = self.observe(spans)
         spans.catch_up()
         return stop

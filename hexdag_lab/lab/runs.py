@@ -9,13 +9,14 @@ from dataclasses import replace
 from typing import Any
 
 from hexdag_lab.core.base.encoding import composed
-from hexdag_lab.core.base.errors import Refused, SchemaError
+from hexdag_lab.core.base.errors import NotAllowed, Refused, SchemaError
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.wording import first_few
 from hexdag_lab.core.dag.answer_places import misplaced_node
 from hexdag_lab.core.dag.asked import own_inputs
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.notes import NodeNote
 from hexdag_lab.core.dag.reloads import Reload
 from hexdag_lab.core.dag.subgraphs import Subgraphs
@@ -49,6 +50,7 @@ from hexdag_lab.core.votes.trust import Lesson, Standing, Trust, standing
 from hexdag_lab.runtime.follower import Remote
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.journal.run_list import check_not_being_deleted, deletions
+from hexdag_lab.runtime.publish.run_view import has_preview_function
 
 from . import file_check
 from .agents.invitation import seat_guests, share_catalog
@@ -168,6 +170,8 @@ def start(
     connection.feed(id_).wait(lambda state: state.started, 30)
     connection.held.add(id_)
     connection.started_runs.add(id_)
+    if message.is_fork:  # it has the stored code of its original
+        hide_previews(connection, id_)
     connection.names.share(id_, namespaces_of(entry.spec for entry in dag.entries.values()))
     return id_
 
@@ -290,6 +294,7 @@ def attach(connection: Connection, run_id: str) -> None:
     connection.check_open()
     _adopt(connection, run_id, hold=True)
     use_models(connection, run_id)
+    hide_previews(connection, run_id)
     connection.held.add(run_id)
     for study in study_opening.opened(connection.feed(run_id).state):
         with suppress(Refused):  # the run was imported without it
@@ -305,6 +310,25 @@ def use_models(connection: Connection, run_id: str) -> None:
     state, models = connection.feed(run_id).state, connection.models
     if models is not None and models != state.ledger.models and state.study is None and not state.finished:
         connection.command(run_id, ms.SetModels(time.time(), connection.owner.id, models))
+
+
+def hide_previews(connection: Connection, run_id: str) -> None:
+    """Under `Lab(previews=False)`, hide the results of a run's nodes, also of those that were stored before."""
+    state = connection.feed(run_id).state
+    if connection.shipping.previews or state.study is not None or state.finished:
+        return
+    specs = (spec for name, spec in state.dag.nodes.items() if not state.hides_result(name))
+    if names := tuple(spec.name for spec in specs if not has_preview_function(spec)):
+        with suppress(NotAllowed):  # a visitor's lab does not decide what a run shows
+            connection.command(run_id, ms.HideResults(time.time(), connection.owner.id, names, is_by_lab=True))
+
+
+def hide_results(connection: Connection, run_id: str, specs: Iterable[NodeSpec]) -> None:
+    """Hide the results of the run's nodes that have `preview=False` in `specs`. That option alone makes no version."""
+    dag = connection.feed(run_id).state.dag
+    hidden_specs = (part for spec in specs if spec.hides_result for part in (spec, *spec.parts()))
+    if names := tuple(spec.name for spec in hidden_specs if spec.name in dag and not dag.nodes[spec.name].hides_result):
+        connection.command(run_id, ms.HideResults(time.time(), connection.owner.id, names))
 
 
 def continue_study(connection: Connection, study: str) -> None:

@@ -233,7 +233,8 @@ class _Attempt:
                 recording_loading(self._calls, services),
             ):
                 loaded, params, classes = prepare_code(loaded, task, services)
-            if task.computation is not None and task.computation.is_hidden:  # an agent's code may hand on any row
+            # An agent's code may hand on any row of a hidden input.
+            if task.is_hidden or (task.computation is not None and task.computation.is_hidden):
                 loaded = loaded._replace(preview=False)
 
             # 2. Read the inputs, and what earlier attempts have saved.

@@ -294,6 +294,13 @@ def _answer(step: Step, m: ms.AnswerQuestion) -> None:
     holding.follow_answer(step, m.question)
 
 
+def _hide_results(step: Step, m: ms.HideResults) -> None:
+    refusal = proposals.refusal_to_steer(step.state, m.by)  # or an agent could hide its work from its reviewers
+    if refusal is None and not step.state.finished:
+        step.emit(ev.ResultsHidden, nodes=m.nodes, by=m.by, is_by_lab=m.is_by_lab)
+    step.reply(refusal or True)
+
+
 def _leave(step: Step, m: ms.Leave) -> None:
     """Withdraw an agent's proposals, let no vote wait for it, and take its seat."""
     if m.agent in step.state.seats and m.agent != step.state.owner and not step.state.finished:
@@ -538,6 +545,7 @@ def _feature_tables() -> Iterator[Mapping[type, Handler]]:
         ms.CastBallot: proposals.cast_ballot,
         ms.ProposeFinding: proposals.propose_finding,
         ms.Withdraw: proposals.withdraw,
+        ms.HideResults: _hide_results,
         ms.AskAgain: missed_reviews.ask_again,
         ms.VoterAbsent: proposals.voter_absent,
         ms.HooksReturned: agent_suspension.hooks_returned,

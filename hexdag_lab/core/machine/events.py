@@ -494,6 +494,15 @@ class HoldEnded(_OfHold):
 
 
 @record
+class ResultsHidden(Event):
+    """Some nodes have got `preview=False`, or `Lab(previews=False)` applies to them from now on (`is_by_lab`)."""
+
+    nodes: tuple[str, ...]
+    by: str
+    is_by_lab: bool = False
+
+
+@record
 class HoldsPaused(Event):
     """An agent waits until fewer agents are being called, so the timers of its holds are paused."""
 
@@ -1160,7 +1169,7 @@ AnyEvent = (
     | EvaluationsDropped | ResultsPruned | ControlEnded | ExperimentDiscarded | ExperimenterPaused | StudyExtended
     | CaseJobChanged | CaseTestCharged | CaseTested | CaseTestEnded | CaseTestStarted
     | JournalRepaired | NoteMissed | NotesRead | CallSkipped
-    | HoldFailed | HoldRenewed
+    | HoldFailed | HoldRenewed | ResultsHidden
     | HoldBegan | HoldAnswered | HoldEnded | HoldsPaused | HoldsResumed | TurnBegan | TurnEnded | GoalChecked
     | SpendingAllowed | SpendingExpected | SpendingHeld | TrialProgressed | VoterAdded | VotersAskedAgain
     | CallReferred | ChangeReferred | RequestReplaced | RulesChanged | VoteHandedOver
@@ -1174,6 +1183,7 @@ AnyEvent = (
 #: internal bookkeeping: agents' hooks are not called for these
 UNHOOKED = (
     CaseJobChanged, CaseTestCharged, CaseTested, OutcomeRecorded, HoldFailed, HoldsPaused, HoldsResumed,
+    ResultsHidden,
     GoalChecked, JournalRepaired, NoteMissed, NotesRead, CallSkipped,
     ShardChanged, SpendingAllowed, SpendingExpected, SpendingHeld, TrialProgressed, TurnBegan, TurnEnded,
     ActionAdopted, CasesMatched, ItemsReturned, KeysRenamed, MatchClosed, CaseRated, CasesChecked, ChecksSet,

@@ -27,6 +27,7 @@ from hexdag_lab.core.runs.run import SETTLED, NodeRecord, NodeState, RunStatus, 
 from hexdag_lab.core.votes.policies.tool_vote import ToolVote
 
 from . import events as ev
+from . import hiding
 from .budget.item_costs import expected_cost
 from .budget.limits import charge, update_clock
 from .case_tests import evolve_tests
@@ -90,6 +91,8 @@ def evolve(state: RunState, event: ev.AnyEvent) -> RunState:
     for follow_ups in _FOLLOW_UPS:  # a table each for model calls, restarts and notes
         if kind in follow_ups:
             new_state = follow_ups[kind](state, new_state, event)
+    if kind in _WITH_RESULTS and (kind is ev.VersionCommitted or new_state.hides_result(event.node or "")):
+        new_state = hiding.follow_results(state, new_state)
     if new_state.queue is not None:
         new_state = _follow_up_queue(state, new_state, event)
     new_state = _follow_up_scheduling(state, new_state, event)
@@ -744,6 +747,7 @@ _EVOLVERS: dict[type, Evolver] = {
     ev.NodeTried: _node_tried,
 }
 #: By type of event, what else it changes: the ledger of model calls, the counts of restarts, and the notes to nodes.
+_WITH_RESULTS = frozenset({ev.NodeSucceeded, ev.NodeReused, ev.VersionCommitted})  #: these give nodes their results
 _FOLLOW_UPS = (CALL_FOLLOW_UPS, RESTARTS, NOTE_FOLLOW_UPS)
 _UNHOOKED = frozenset(ev.UNHOOKED)
 _MEASURING = frozenset(
@@ -760,6 +764,7 @@ def _evolver_tables() -> Iterator[Mapping[type, Evolver]]:
     yield evolve_proposals.PROPOSALS
     yield {ev.VersionCommitted: evolve_versions.version_committed, ev.TrialProgressed: evolve_record.trial_progressed}
     yield {ev.StepsRepeated: evolve_repeats.steps_repeated, **evolve_cases.CASES}
+    yield {ev.ResultsHidden: hiding.results_hidden}
     yield evolve_queue.QUEUES
     yield dict.fromkeys((ev.ChangeWentWrong, ev.OutcomeRecorded), evolve_watches.verdict_reached)
     yield evolve_tests.CASE_TESTS

@@ -245,6 +245,14 @@ class SetModels(_Order):
 
 
 @record
+class HideResults(_Order):
+    """Show the results of some nodes no longer. `is_by_lab`: because of `Lab(previews=False)`."""
+
+    nodes: tuple[str, ...]
+    is_by_lab: bool = False
+
+
+@record
 class ReserveCall(_Sent):
     """An agent is about to ask its model. The answer has the `kind` and the `why` of a `CallGrant`."""
 
@@ -975,6 +983,7 @@ Message = (
     | ResultKept | PreviewMade | LookedUp | LeaseTaken | LeaseBusy | LeaseLost
     | VoterAbsent | AnswererAbsent | HooksReturned | ChargeExperimenter | Reviewed | Called | Slept | Tick | Dispatch
     | LoginGiven | RecordGoalCheck | SetOptions | AskAgain
+    | HideResults
     | AgentQueued | SetToolPolicy | SetQueueTerms | AddCases | RetryCases | CancelCases | Poll | ArchiveCases
 )  # fmt: skip
 
@@ -985,6 +994,7 @@ ANSWERS: tuple[Any, ...] = (VoterAbsent, AnswererAbsent, HooksReturned, Reviewed
 #: what people send: it can wait until a process leads
 DECISIONS: tuple[Any, ...] = (CastBallot, AnswerQuestion)
 COMMANDS: tuple[Any, ...] = (
+    HideResults,
     ChargeExperimenter, SetModels, ReserveCall, StopNode, AllowSpending, ExpectSpending, TellAgent, RateCase, SetChecks,
     StartRun, Join, Propose, CastBallot, AnswerQuestion, TryOut, Judge, Withdraw, Pause, Resume, Finish, Want, Attach,
     Leave, MarkFiles, SubmitExperiment, EndStudy, ExperimenterAbsent, ExperimenterDone, StopExperiment,

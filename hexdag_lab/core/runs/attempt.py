@@ -96,6 +96,7 @@ class Task(NamedTuple):
     # -- A node, also in a trial or a test: how it runs
     each: MapInstructions | None = None  # for a map
     failure: Failure | None = None  # call `on_error` with it, in place of the function
+    is_hidden: bool = False  # it runs with `preview=False`, even if its stored code is older than that option
     in_notebook: bool = False  # its output is recorded for a cell
     is_source: bool = False  # its result has the cases of a queue
     group: str = ""  # for such a node, the field of a case that names its group

@@ -42,9 +42,9 @@ from hexdag_lab.lab import proposal as proposal_api
 from hexdag_lab.lab.connection.connection import Connection
 from hexdag_lab.lab.corrected_keys import awaits_retry, with_corrected_keys
 from hexdag_lab.lab.kernel import current_shell, deleted_cells
-from hexdag_lab.lab.late_hiding import warn_of_late_hiding
 from hexdag_lab.lab.reloading import reload_change
 from hexdag_lab.lab.results import STORED_WITHIN, awaited_result, warn_of_outdated, warn_user
+from hexdag_lab.lab.runs import hide_results
 from hexdag_lab.lab.spending import SpendingAnswers
 from hexdag_lab.lab.waiting import needed, people_only, wait
 from hexdag_lab.runtime.publish.feed import Feed
@@ -319,7 +319,7 @@ class LiveGraph(FollowingRun):
             self._scan()
             made, self._made = list(dict.fromkeys(self._made)), []
             specs = [self.defined[name].spec for name in made if name in self.defined]
-        warn_of_late_hiding(self.feed.state, specs)
+        hide_results(self._connection, self.run_id, specs)
         self.on_cell(made)
         if not self._wanted:  # no node will run, so there is no reason to wait for further cells
             self.update()

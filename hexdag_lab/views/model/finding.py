@@ -20,6 +20,7 @@ from hexdag_lab.core.dag.tasks import task_of
 from hexdag_lab.core.machine.answers import computes, has_other_figures, standing_answer
 from hexdag_lab.core.machine.explain import answers as answer_words
 from hexdag_lab.core.machine.explain.outdated import why_outdated
+from hexdag_lab.core.machine.hiding import may_quote_hidden
 from hexdag_lab.core.machine.notes.older import dated_notes
 from hexdag_lab.core.machine.proposals import answer_reviews
 from hexdag_lab.core.machine.state import RunState
@@ -34,7 +35,6 @@ from hexdag_lab.runtime.publish.answer_outputs import output_of_node, proposed_o
 from hexdag_lab.runtime.publish.run_view import RunView
 from hexdag_lab.serialization.preview import parts_of
 
-from . import findings
 from .answer_card import answer_facts
 from .answer_output import WARNS, warning_remarks, with_figures
 from .before_note import HAS_EARLIER_ANSWER, ON_PRESENT_DATA, add_earlier_answer, before_note
@@ -296,14 +296,14 @@ def _open_answer(state: RunState, node: str) -> Proposal | None:
 def is_hidden(state: RunState, node: str) -> bool:
     """Whether `preview=False` hides a node's result. An agent's code may return any input, so that is inherited."""
     spec = state.dag.nodes[node]
-    return spec.hides_result or (computes(state, spec) and findings.is_hidden(state.dag, node))
+    return spec.hides_result or (computes(state, spec) and may_quote_hidden(state.dag, node))
 
 
 def _error(state: RunState, node: str) -> str:
     rec = state.nodes[node]
     if rec.failure is None or rec.state is not NodeState.FAILED:
         return ""
-    if findings.is_hidden(state.dag, node):  # its message may quote a value
+    if may_quote_hidden(state.dag, node):  # its message may quote a value
         return f"{rec.failure.kind}. Because of preview=False, only run.why({node!r}) has its message."
     text = str(rec.failure)
     if standing_answer(state, node) is not None and text.endswith(steer_call(state.run, node, REPAIR)):

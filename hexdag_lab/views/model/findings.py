@@ -12,6 +12,7 @@ from hexdag_lab.core.base.wording import counted, natural
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.tasks import is_task, task_of
 from hexdag_lab.core.machine.explain.title import title_of
+from hexdag_lab.core.machine.hiding import may_quote_hidden
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.votes.agent import Seat
@@ -134,12 +135,6 @@ def shared_start(titles: Sequence[str]) -> str:
     return " ".join(words[0] for words in takewhile(lambda words: len(set(words)) == 1, columns))
 
 
-def is_hidden(dag: Dag, name: str) -> bool:
-    """Whether a node, or one above it, has `preview=False`, so that its calls and errors may quote hidden data."""
-    specs = [dag.nodes[each] for each in (name, *dag.above(name))] if name in dag else []
-    return any(spec.hides_result or (spec.answer is not None and spec.answer.is_private) for spec in specs)
-
-
 def decisions_of_people(state: RunState, viewer: str | None = None) -> list[PersonDecision]:
     """Return people's votes on what others have proposed, oldest first. Without a viewer, sealed ones are left out."""
     decisions = [decision for proposal in state.proposals.values() for decision in _votes_on(state, proposal, viewer)]
@@ -159,7 +154,7 @@ def _votes_on(state: RunState, proposal: Proposal, viewer: str | None) -> Iterat
         subject = node_title(dag, proposal.call.node)
     elif proposal.is_answer:
         subject = f"the answer to {node_title(dag, proposal.answered_node)}"
-    is_private = is_hidden(dag, node or "")  # a reason may quote arguments, or a result
+    is_private = may_quote_hidden(dag, node or "")  # a reason may quote arguments, or a result
     if proposal.call is not None and proposal.call.item is not None and not (is_private or proposal.call.is_private):
         subject += f", {item_noun(state, proposal.call.node)} {masked_words(item_name(proposal.call.item))}"
     for ballot in shown_to(state, proposal, viewer or "").seen_by(viewer or "", state.policy_for(proposal)):

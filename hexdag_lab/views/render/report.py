@@ -19,11 +19,13 @@ from typing import Any
 
 from hexdag_lab.core.base.safe_text import visible
 from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import hiding
 from hexdag_lab.core.machine.events import AnyEvent
 from hexdag_lab.core.machine.evolve import evolve
 from hexdag_lab.core.machine.explain.dry_runs import dry_run_note
 from hexdag_lab.core.machine.explain.outdated import outdated
 from hexdag_lab.core.machine.explain.story import seen_by, sentence
+from hexdag_lab.core.machine.hiding import NOT_SHOWN
 from hexdag_lab.core.machine.proposals.answer_reviews import answer_in
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
@@ -35,7 +37,7 @@ from hexdag_lab.runtime.publish.feed import with_marks
 from hexdag_lab.runtime.publish.receipts import VersionScores
 from hexdag_lab.runtime.publish.run_view import RunView
 from hexdag_lab.serialization.preview import Preview, fitted, size_of
-from hexdag_lab.views.model import findings, models, run_panel, tables, wording
+from hexdag_lab.views.model import models, run_panel, tables, wording
 from hexdag_lab.views.model.calls import box_labels, money_line
 from hexdag_lab.views.model.case_table import saved_cases
 from hexdag_lab.views.model.decision import decision
@@ -67,7 +69,6 @@ LONGEST_LINE = 400  #: characters of a printed line
 MOST_BYTES = 4_500_000  #: previews shrink to keep the file below this size
 LEAST_FOR_RESULTS, MOST_FOR_PICTURES = 300_000, 1_000_000  #: bytes of previews, and of the pictures of versions
 MOST_FOR_CODE, MOST_FOR_DIFFS = 800_000, 1_600_000  #: bytes of the last version's code, and of all diffs
-NOT_SHOWN = "not shown, because of preview=False"
 _POLICY = "default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'; img-src data: blob:"
 
 
@@ -95,8 +96,7 @@ def report(
     Returns:
         The text of the file.
     """
-    versions = () if view is None else view.state.versions
-    is_private = cache(lambda node: any(findings.is_hidden(version.dag, node) for version in versions))
+    is_private = cache(lambda node: view is not None and hiding.is_private(view.state, node))
     events = list(_without_private_text(events, is_private))
     lines = [line for line in lines if not is_private(line.node)]
     results, diffs = None if view is None else ReportResults(view), _Diffs()
@@ -229,12 +229,16 @@ def _frames(
     stream, state, frames = Stream(), RunState(), list[dict[str, Any]]()
     step = max(1, -(-len(events) // _count_frames(events)))
     shown: list[int] = []
+    hidings = [event for event in events if isinstance(event, ev.ResultsHidden)]
     for number, event in enumerate(events, 1):
         state = evolve(state, event)
         if isinstance(event, ev.ProposalMade) and event.proposal.call is None:
             cards.changes[event.proposal.id] = None
         if not state.started or (number % step and number < len(events)):
             continue
+        for later in hidings:  # the slider must not lead back to a result that was hidden afterwards
+            if later.seq > event.seq:
+                state = hiding.results_hidden(state, later)
         messages = stream.update(state) if frames else stream.hello(state)
         head = models.header(state)._asdict() | {"word": run_panel.WORDS[state.status]}
         if state.queue is not None:

@@ -9,6 +9,7 @@ from hexdag_lab.core.base.wording import counted, dollars
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.case_tests.results import test_of, why_outdated
 from hexdag_lab.core.machine.explain.case_report import case_report, changes_queue
+from hexdag_lab.core.machine.hiding import may_quote_hidden
 from hexdag_lab.core.machine.queues.case_offer import DEFAULT_CASES, CasesOffer, offer_test
 from hexdag_lab.core.machine.queues.table import queue_of
 from hexdag_lab.core.machine.state import RunState
@@ -20,7 +21,6 @@ from hexdag_lab.runtime.publish.trial_reader import TrialReader
 from hexdag_lab.views.model.changed_actions import changed_actions
 from hexdag_lab.views.model.changed_items import ChangedItemLists
 from hexdag_lab.views.model.finding import proposed_finding
-from hexdag_lab.views.model.findings import is_hidden
 from hexdag_lab.views.model.review_data import OfferData, TriedData
 from hexdag_lab.views.model.wording import clean
 
@@ -147,6 +147,6 @@ def _tried_values(view: RunView, id_: str, reader: TrialReader) -> Iterator[tupl
 
 def _result_text(view: RunView, name: str) -> str:
     record = view.state.nodes.get(name)
-    if record is None or record.state is not NodeState.SUCCEEDED or is_hidden(view.dag, name):
+    if record is None or record.state is not NodeState.SUCCEEDED or may_quote_hidden(view.dag, name):
         return ""
     return clean(view.result_preview(name).text, MAX_VALUE)

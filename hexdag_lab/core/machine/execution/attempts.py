@@ -341,6 +341,7 @@ def task_of(state: RunState, name: str) -> Task:
         durable=durable,  # whether the result is stored
         calls=_call_settings(state),
         dry_run=state.dry_run,
+        is_hidden=name in state.hidden or spec.hides_result,
         in_notebook=_has_cells(state.versions),
         notes=dated_notes(state, name),
         # Where and when the pool runs it

@@ -23,6 +23,7 @@ from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.notes import NoteChange
 from hexdag_lab.core.dag.regions import with_tidying
 from hexdag_lab.core.dag.tidying import Tidying
+from hexdag_lab.core.machine import hiding
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.studies.evolve_studies import study_of
 from hexdag_lab.core.proposals.proposal import Proposal
@@ -86,7 +87,7 @@ def proposal_diff(
     _add_inputs(differ, base.inputs, change.inputs, values)
     for name, outcome in sorted(change.results.items()):
         if outcome is not None and outcome.by and outcome.result is not None:
-            _add_result(differ, name, _as_set(state, name, outcome), values)
+            _add_result(differ, state, name, _as_set(state, name, outcome), values)
     if not in_words:  # a screen lists them among the changes
         _add_restored_results(differ, base.dag, change)
     return differ.result()
@@ -166,7 +167,7 @@ def revision_diff(
     _add_inputs(differ, given, {name: base.inputs.get(name) for name in one.inputs} | dict(two.inputs), values)
     for name in sorted({*one.results, *two.results}):
         sides = (side.results.get(name) for side in (one, two))
-        differ.section(name, *(_result_text(name, side if side and side.by else None, values) for side in sides))
+        differ.section(name, *(_result_text(state, name, side if side and side.by else None, values) for side in sides))
     return differ.result()
 
 
@@ -198,7 +199,7 @@ def versions_diff(
     _add_inputs(differ, one.inputs, {name: two.inputs.get(name) for name in {*one.inputs, *two.inputs}}, values)
     before, after = set_by_hand(state, old), set_by_hand(state, new)
     for name in sorted({*before, *after}):
-        differ.section(name, *(_result_text(name, side.get(name), values) for side in (before, after)))
+        differ.section(name, *(_result_text(state, name, side.get(name), values) for side in (before, after)))
     return differ.result()
 
 
@@ -294,15 +295,24 @@ def _add_inputs(differ: Differ, old: Mapping[str, ValueRef], new: Mapping[str, V
             differ.unseen.append(f"the new value of the input {name} cannot be shown")
 
 
-def _add_result(differ: Differ, name: str, outcome: Outcome, values: bool) -> None:
-    differ.section(name, "", _result_text(name, outcome, values))
-    if outcome.result is not None and not (is_json(outcome.result) or outcome.text):
+def _add_result(differ: Differ, state: RunState, name: str, outcome: Outcome, values: bool) -> None:
+    differ.section(name, "", _result_text(state, name, outcome, values))
+    if _is_hidden(state, name, outcome):
+        differ.unseen.append(f"the value that {outcome.by} sets for {name} is {hiding.NOT_SHOWN}")
+    elif outcome.result is not None and not (is_json(outcome.result) or outcome.text):
         differ.unseen.append(f"the value that {outcome.by} sets for {name} cannot be shown")
 
 
-def _result_text(name: str, outcome: Outcome | None, values: bool) -> str:
+def _is_hidden(state: RunState, name: str, outcome: Outcome) -> bool:
+    if outcome.preview == hiding.NO_PREVIEW or name in state.hidden:
+        return True
+    return any(name in version.dag and version.dag.nodes[name].hides_result for version in state.versions)
+
+
+def _result_text(state: RunState, name: str, outcome: Outcome | None, values: bool) -> str:
     if outcome is None or outcome.result is None:
         return ""
+    values = values and not _is_hidden(state, name, outcome)
     text = outcome.text if values and outcome.text else value_text("", outcome.result, values)
     return f"# The result of {name} is set by hand.\n{name} = {text}"
 

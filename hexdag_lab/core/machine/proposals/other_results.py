@@ -13,6 +13,7 @@ from hexdag_lab.core.base.persistent.overlay import LayeredMap
 from hexdag_lab.core.dag.changeset import FROM_SCRATCH, Changeset, Handling, RerunItem
 from hexdag_lab.core.dag.notes import NoteChange
 from hexdag_lab.core.dag.reloads import undoing
+from hexdag_lab.core.machine import hiding
 from hexdag_lab.core.machine.execution.old_inputs import restored_inputs
 from hexdag_lab.core.machine.execution.pruning import is_pruned, needs_pruned, to_make_again
 from hexdag_lab.core.machine.state import RunState, Version
@@ -89,10 +90,14 @@ def reruns_due_to_edits(state: RunState, change: Changeset) -> tuple[str, ...]:
     return tuple(sorted(rerun_nodes & affected_nodes))
 
 
-def set_by_hand(state: RunState, node: str, result: ValueRef, by: str, reason: str, text: str = "") -> Changeset:
+def set_by_hand(
+    state: RunState, node: str, result: ValueRef, by: str, reason: str, text: str = "", *, is_hidden: bool = False
+) -> Changeset:
     """The change that sets the result of a node by hand. `text` shows the value."""
     why = f"set by {by}" + (f": {reason}" if reason else "")
-    return Changeset.on(state.dag).with_results({node: Outcome(NodeState.SUCCEEDED, result, why=why, by=by, text=text)})
+    preview = hiding.NO_PREVIEW if is_hidden else None
+    outcome = Outcome(NodeState.SUCCEEDED, result, why=why, by=by, preview=preview, text=text)
+    return Changeset.on(state.dag).with_results({node: outcome})
 
 
 def set_in_name_of(change: Changeset, by: str) -> Changeset:
