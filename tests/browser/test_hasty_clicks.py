@@ -6,7 +6,7 @@ import pytest
 from playwright.sync_api import expect
 
 import hexdag_lab as hx
-from tests.tools.desk import ME, PATIENCE, requests, start, until
+from tests.tools.desk import ME, PATIENCE, open_gate, pass_gate, pay, requests, start, until
 
 from .conftest import Serving, node_of
 
@@ -80,3 +80,25 @@ def test_a_call_that_arrives_with_the_first_is_listed_with_it(lab, open_page):
     # A stalled machine may take longer than the five seconds that count as together.
     label = "Approve all 2" if abs(second - first) <= 5 else "Show 1 more"
     expect(page.get_by_role("button", name=label)).to_be_enabled()
+
+
+def test_after_a_note_the_panel_stays_at_the_note(lab, open_page, tmp_path):
+    @hx.node
+    def work(book):
+        for amount in range(30):
+            pay(book, amount)
+        if hx.context().notes():
+            pass_gate(book)
+
+    book = str(tmp_path / "book")
+    start(lab, work, book=book).wait(PATIENCE)
+    page = open_page("page=Run")
+    node_of(page, "work").click(timeout=90_000)
+    page.locator(".talk .turns").wait_for()
+    page.get_by_role("button", name="Tell it…").click()
+    page.get_by_label("Note for work").fill("In euros")
+    page.get_by_role("button", name="Send", exact=True).click()
+    notes = page.get_by_role("list", name="Notes for work")
+    expect(notes).to_contain_text("read at step", timeout=90_000)
+    expect(notes).to_be_in_viewport()
+    open_gate(book)
