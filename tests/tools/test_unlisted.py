@@ -58,9 +58,9 @@ def run_script(program, code, tmp_path):
     return provider.asked, ended.stderr
 
 
-def test_items_that_share_an_agent_get_a_warning(tmp_path):
-    _, warnings = run_script("minisweagent", unlisted.SHARED_AGENT + unlisted.APPROVE_ALL, tmp_path)
-    assert "share `agent`" in warnings
+def test_items_that_share_an_agent_fail(tmp_path):
+    _, errors = run_script("minisweagent", unlisted.SHARED_AGENT + unlisted.APPROVE_UNTIL_FAILED, tmp_path)
+    assert "share `agent`" in errors
 
 
 @pytest.mark.parametrize("program", unlisted.PROGRAMS)

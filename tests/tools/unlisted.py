@@ -283,14 +283,16 @@ if __name__ == "__main__":
         Path("report").write_text(json.dumps({"answers": answers, "bill": bill, "cards": cards, "shown": shown}))
 """
 
-APPROVE_ALL = """
+APPROVE_UNTIL_FAILED = """
 if __name__ == "__main__":
-    from tests.tools.desk import until
+    import sys
 
     with hx.Lab(pool="inline", store="memory://", owner="dana") as lab:
         run = lab.start(hx.Dag.of(solve), inputs={"tickets": ["order-A", "order-B"]})
-        until(lambda: len(lab.inbox()) == 2)
-        while waiting := run.wait_for_inbox(60):
-            waiting[0].vote("dana", "approve")
-        run.wait(60)
+        try:
+            while waiting := run.wait_for_inbox(60):
+                waiting[0].vote("dana", "approve")
+            run.wait(60)
+        except hx.RunFailed as error:
+            print(error, file=sys.stderr)
 """
