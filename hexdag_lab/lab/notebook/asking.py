@@ -32,6 +32,7 @@ from hexdag_lab.runtime.journal import store_schema
 from .copied_answers import NewQuestion, copied_answer
 from .defining_file import this_notebook
 from .follower import notebook_name
+from .given_paths import check_paths, hints_for_texts
 from .headless import HEADLESS
 from .live_graph import REPEAT_AT_ONCE, LiveGraph, graphs_of, only_questions_error
 from .own_run import own_run
@@ -53,6 +54,7 @@ class Draft(NamedTuple):
     spec: NodeSpec
     names: tuple[str, ...]  # as its brackets have them
     values: Mapping[str, TakenValue | ValueRef]  # three dots give the value that a question above has stored
+    hints: tuple[str, ...]  # for its cell to show
 
 
 def draft(
@@ -73,7 +75,10 @@ def draft(
     for variable, key in own_inputs(spec).items():
         source = sources[variable]
         values[key] = source if isinstance(source, ValueRef) else take_value(variable, shell.user_ns[variable])
-    return Draft(spec, tuple(names), values)
+    variables = {value.variable: value.value for value in values.values() if isinstance(value, TakenValue)}
+    check_paths(variables, connection.site)
+    sandbox = getattr(connection.agents[taker].run, "sandbox", None)
+    return Draft(spec, tuple(names), values, tuple(hints_for_texts(variables, sandbox)))
 
 
 def _inputs_above(

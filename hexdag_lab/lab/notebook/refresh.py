@@ -13,6 +13,7 @@ from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.changeset import Changeset, Handling
 from hexdag_lab.core.dag.code_change import same_node
 from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.machine.answers import has_gained_files
 from hexdag_lab.core.machine.execution.pruning import is_pruned
 from hexdag_lab.core.machine.proposals.other_results import restored
 from hexdag_lab.core.machine.state import RunState, Version
@@ -143,6 +144,8 @@ def expired_results(state: RunState, names: Collection[str]) -> dict[str, int]:
     """Return the volatile answers among the nodes whose cells have just run, each with the fence of its result."""
     volatile = (name for name in names if name in state.dag and is_volatile(state.dag, name, state.inputs))
     records = {name: state.nodes[name] for name in volatile}
+    # A reply in words may say that a file was closed, so it expires once that is open.
+    records |= {name: state.nodes[name] for name in names if name in state.dag and has_gained_files(state, name)}
     return {name: rec.fence for name, rec in records.items() if rec.state is NodeState.SUCCEEDED and not rec.set_by}
 
 

@@ -101,7 +101,8 @@ def register(shell: Any) -> None:
         Usage: %%ask NAME(INPUTS) [--agent AGENT]
 
         The rest of the cell is the question. The inputs are variables, nodes or earlier questions, and the agent gets
-        nothing else. The cell does not wait: the words, the result and the code appear below it.
+        nothing else. A pathlib.Path lets it read that file or folder. The cell does not wait: the words, the result
+        and the code appear below it.
 
         Example::
 
@@ -133,6 +134,8 @@ def register(shell: Any) -> None:
             asking.submit(question, graph, run)
         except HexdagError as error:
             raise UsageError(f"%%ask: {error}") from None
+        for hint in question.hints:
+            print(hint)
         show_question(run, asked.name)
 
     watch_cells(shell)

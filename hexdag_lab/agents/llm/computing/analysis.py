@@ -226,10 +226,10 @@ class Analysis:
         return prompts.NO_FUNCTION.format(first_line=self._tries.first_line, form=form)
 
     def _has_passed(self, words: str) -> bool:
-        """Whether the node has these very words as its answer, for the same question, notes and inputs."""
+        """Whether the node has these very words as its answer, for the same question, notes, inputs and sandbox."""
         computation = self._computation
         answer = computation.answer
-        if answer is None or answer.words != words.strip():
+        if answer is None or answer.words != words.strip() or answer.sandbox != arguments_of(computation.sandbox):
             return False
         return answer.is_for(computation.question, self._reader.notes) and answer.has_inputs(computation.inputs)
 

@@ -10,12 +10,13 @@ DEFAULT = Sandbox()
 PATIENCE = 120
 
 
-def scratch_of(inputs=None, *, sandbox=DEFAULT, seconds=PATIENCE, site=None, **services):
+def scratch_of(inputs=None, *, sandbox=DEFAULT, seconds=PATIENCE, site=None, sources=None, **services):
     from hexdag_lab.worker.sandbox.scratch import Scratch
 
     computation = Computation("", None, False, sandbox, seconds, FrozenDict(), FrozenDict())
     task = Task("run-1", "answer", 1, 1, 1, 1, "", FrozenDict(), (), site=site, computation=computation)
-    return Scratch(task, WorkerServices("here", {}.__getitem__, None, None, None, **services), inputs or {})
+    worker = WorkerServices("here", {}.__getitem__, None, None, None, **services)
+    return Scratch(task, worker, inputs or {}, sources or {})
 
 
 def called(body, inputs=None, **options):
