@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Container, Iterable, Mapping
+from contextlib import suppress
+from pathlib import Path
 from typing import Any
 
 from hexdag_lab.agents import Agent
 from hexdag_lab.core.base.encoding import composed
-from hexdag_lab.core.base.errors import NotAllowed, Refused, SchemaError, UnboundParameter, UnknownNode
+from hexdag_lab.core.base.errors import HexdagError, NotAllowed, Refused, SchemaError, UnboundParameter, UnknownNode
 from hexdag_lab.core.base.limits import large_graph
 from hexdag_lab.core.dag.answer import GOAL_TASK
 from hexdag_lab.core.dag.dag import Dag, unbound_params
@@ -19,6 +21,26 @@ from hexdag_lab.core.proposals.turn import MAX_MESSAGE
 from hexdag_lab.core.runs.inputs import names_no_input
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.runtime.publish.run_view import RunView
+
+
+def path_expressions(inputs: Mapping[str, ValueRef], read: Callable[[ValueRef], Any]) -> dict[str, str]:
+    """Return the code of each input that is a path, or a list or a dict of paths. That code needs `pathlib`."""
+    expressions = {}
+    for name, stored in inputs.items():
+        if b"pathlib" in (stored.inline or b""):  # no other input is loaded
+            with suppress(HexdagError, ValueError):
+                expressions[name] = _path_expression(read(stored))
+    return expressions
+
+
+def _path_expression(value: Any) -> str:
+    if isinstance(value, Path):
+        return f"pathlib.Path({str(value)!r})"
+    if type(value) is list:
+        return f"[{', '.join(map(_path_expression, value))}]"
+    if type(value) is dict and all(type(key) in (str, int) for key in value):
+        return f"{{{', '.join(f'{key!r}: {_path_expression(item)}' for key, item in value.items())}}}"
+    raise ValueError("it has more than paths")
 
 
 def checked_goal(goal: object) -> str:

@@ -39,7 +39,7 @@ def contents_of(top: str, own: Sequence[str]) -> Contents:
     """List an absolute path. `own` has the lab's files and folders."""
     contents = Contents([], [], {})
     if os.path.isdir(top):
-        _add_folder(contents, top, os.path.realpath(top), own)
+        _add_folder(contents, top, os.path.realpath(top), list(map(os.path.realpath, own)))
     elif os.path.isfile(top):
         contents.files.append((top, os.stat(top)))
     return contents

@@ -238,7 +238,8 @@ def _without_secret_columns(text: str, *, is_table: bool) -> str:
         if (masked := _masked_rows(rows)) != rows:
             return _joined(masked, separator)
     rows = [[line] for line in text.splitlines()]
-    if is_table and re.fullmatch(r"[\w\"' -]+", head.partition("\n")[0]) and (masked := _masked_rows(rows)) != rows:
+    header = r"[\w\"' -]+" if is_table else r"\w+"  # of a single column
+    if re.fullmatch(header, head.partition("\n")[0]) and (masked := _masked_rows(rows)) != rows:
         return _joined(masked, ",")
     return text
 
@@ -248,7 +249,7 @@ def _masked_rows(rows: Rows) -> Rows:
     widths = [sum(bool(cell.strip()) for cell in row) for row in rows[:FIRST_LINES]]
     masked = [list(row) for row in rows]
     for number in range(widths.index(max(widths)) + 1 if widths else 0):
-        if 2 * widths[number] <= max(widths):  # a title
+        if widths[number] == 1 < max(widths):  # a title
             continue
         for column, name in enumerate(rows[number]):
             below = [row for row in masked[number + 1 :] if column < len(row)]

@@ -371,13 +371,17 @@ def _what_is(value: ValueRef) -> str:
     return "a database, as hx.Database(connection)" if value.is_database else f"{value.size:,} bytes"
 
 
-def version_code(state: RunState, number: int, *, earlier: FunctionText | None = None) -> ExportedModule:
-    """Return a module whose `dag` gives the results of a version. Its header lists what it lacks for that."""
+def version_code(
+    state: RunState, number: int, *, earlier: FunctionText | None = None, paths: Mapping[str, str] = FrozenDict()
+) -> ExportedModule:
+    """Return a module whose `dag` gives the results of a version. Its header lists what it lacks for that.
+
+    `paths` has the expressions for those inputs that consist of paths."""
     version = state.versions[number - 1]
     nodes = version.nodes if number < state.version else state.nodes
     as_function = partial(exported_answer, version.dag, version.inputs)
     used = needed_inputs(state, version)
-    inputs = {name: value_text(name, kept) if is_json(kept) else "..." for name, kept in used.items()}
+    inputs = {name: value_text(name, kept) if is_json(kept) else paths.get(name, "...") for name, kept in used.items()}
     lacks = [f"the input {name}: {_what_is(used[name])}" for name, text in inputs.items() if text == "..."]
     lacks += [f"the input {name}: a secret" for name, text in inputs.items() if '"<hidden>"' in text]
     lacks += [f"the result that {one.by} has set for {name}" for name, one in set_by_hand(state, number).items()]

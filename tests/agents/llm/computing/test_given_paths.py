@@ -15,6 +15,7 @@ from hexdag_lab.lab.notebook.taken_answers import take_answer
 from hexdag_lab.worker.files import given
 from hexdag_lab.worker.files.stamps import Disk
 from tests.agents.task_plans import add, add_planner, plan
+from tests.lab.conftest import until
 from tests.lab.notebook.conftest import notebook  # noqa: F401
 
 from .kit import COMPUTES, add_analyst, add_reviewer, python
@@ -184,10 +185,10 @@ def test_a_task_that_gets_all_inputs_opens_none_that_another_node_takes_and_neit
     run.wait(PATIENCE)
     run.tell("analyst", "Again")
     run.wait(PATIENCE)
-    run.rerun("answer")
 
-    results = run.wait(PATIENCE)
-    assert (results["answer"], results["again"]) == (["sales"], ["sales"])
+    fork = run.fork(inputs={"sales": Path("exports/sales März.csv")})  # both run again, now that the follow-up exists
+    for results in (run.wait(PATIENCE), fork.wait(PATIENCE)):
+        assert (results["answer"], results["again"]) == (["sales"], ["sales"])
     assert "holdout.csv' begins" not in analyst.asked[0].prompt
 
 
@@ -199,6 +200,8 @@ def test_a_path_that_a_node_returns_opens_nothing_and_one_that_a_planner_names_d
     add_planner(lab, serve, plan(add("analyst", "new1", "Look", after=["found", "sales"])))
     analyst = add_analyst(lab, serve, reader("look", "found", "sales"), "Done.")
     run = lab.start(hx.Dag.of(found), goal="Look", inputs={"sales": Path("exports/2026/sales.csv")})
+    until(lambda: run.proposals)
+    next(iter(run.proposals.values())).vote(True)
     assert run.wait(PATIENCE)["look"] == ["sales"]
     assert "holdout.csv' begins" not in analyst.asked[0].prompt
 
@@ -244,9 +247,9 @@ def test_a_folder_is_described_reviewed_forked_and_exported_without_a_copy_or_a_
     Path("april/sales.csv").write_text("units\n40\n")
     with hx.Lab(pool=pool, store="memory://") as lab:
         analyst, reviewer = add_analyst(lab, serve, python(UNITS), "Six."), add_reviewer(lab, serve)
-        run = lab.start(goal="How many units?", inputs={"exports": Path("exports")})
+        run = lab.start(goal="How many units?", inputs={"exports": Path("exports").absolute()})
         assert run.wait(PATIENCE)["answer"] == 6
-        assert run.fork(inputs={"exports": Path("april")}).wait(PATIENCE)["answer"] == 40
+        assert run.fork(inputs={"exports": Path("april").absolute()}).wait(PATIENCE)["answer"] == 40
         assert len(analyst.asked) == 2
         Path("analysis.py").write_text(run.code())
 

@@ -109,7 +109,8 @@ def module_text(
     statements = [_dag_statement(dag, entries, calls, project)]
     if inputs:
         items = [f"{quoted(name)}: {text}" for name, text in sorted(inputs.items())]
-        statements.append(bracketed("inputs = {", items, "}", depth=0))
+        imports = "import pathlib\n\n" if any("pathlib.Path(" in item for item in items) else ""
+        statements.append(imports + bracketed("inputs = {", items, "}", depth=0))
     goal_variable = project.free_name("goal") if goal else ""
     if goal:
         statements.append(f"{goal_variable} = {quoted(goal)}")
