@@ -201,7 +201,7 @@ def test_a_path_that_a_node_returns_opens_nothing_and_one_that_a_planner_names_d
     analyst = add_analyst(lab, serve, reader("look", "found", "sales"), "Done.")
     run = lab.start(hx.Dag.of(found), goal="Look", inputs={"sales": Path("exports/2026/sales.csv")})
     until(lambda: run.proposals)
-    next(iter(run.proposals.values())).vote(True)
+    next(iter(run.proposals.values())).vote(lab.owner, True)
     assert run.wait(PATIENCE)["look"] == ["sales"]
     assert "holdout.csv' begins" not in analyst.asked[0].prompt
 
