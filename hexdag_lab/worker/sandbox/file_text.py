@@ -126,7 +126,7 @@ def _group_line(pattern: str, group: list[ListedFile], room: int) -> str:
 def _fitted(previews: list[Preview], room: int) -> list[str]:
     """Share the room. Documents come first, and then short previews leave what they do not need to the long ones."""
     previews = previews[: room // MIN_ROOM]
-    texts = {}
+    texts: dict[Preview, str] = {}
     for preview in sorted(previews, key=lambda preview: (not preview.is_document, len(preview.text))):
         waiting = len(previews) - len(texts)
         fits_whole = preview.is_document and len(preview.text) < room - MIN_ROOM * min(waiting - 1, MAX_LAYOUTS)
@@ -217,7 +217,7 @@ def _workbook_preview(file: ListedFile, room: int) -> Preview:
 
 
 def _parquet_preview(file: ListedFile, room: int) -> Preview:
-    from pyarrow.parquet import ParquetFile
+    from pyarrow.parquet import ParquetFile  # type: ignore[import-untyped]
 
     with ParquetFile(file.path) as table:  # only its footer is read
         columns = ", ".join(f"{field.name!r} {field.type}" for field in table.schema_arrow)

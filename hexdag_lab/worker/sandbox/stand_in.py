@@ -62,6 +62,14 @@ class StandInFolder:
         folders = [directory, os.path.dirname(directory)] if b".." in code else [directory]
         for folder in islice(folders, MOST_NAMED):  # the list grows meanwhile
             folders += self._add_named(folder, code + _DEFAULT_FOLDERS)
+        for top in self._readable.given:
+            if not os.path.islink(self.twin(top)):  # DuckDB's `**` would pass over its linked folders in silence
+                self._open_folders_below(top)
+
+    def _open_folders_below(self, top: str) -> None:
+        for entry in entries_below(top):
+            if entry.is_dir(follow_symlinks=False) and self._readable.covers(entry.path):
+                self.open_folder(entry.path)
 
     def _add_named(self, folder: str, code: bytes) -> Iterator[str]:
         """Add the entries of a folder that the code names, and yield those that may have further ones.

@@ -12,13 +12,14 @@ import hexdag_lab as hx
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.runs.files import LabLocation
 from hexdag_lab.lab.notebook.taken_answers import take_answer
+from hexdag_lab.testing.endpoint import in_turn
 from hexdag_lab.worker.files import given
 from hexdag_lab.worker.files.stamps import Disk
 from tests.agents.task_plans import add, add_planner, plan
 from tests.lab.conftest import until
 from tests.lab.notebook.conftest import notebook  # noqa: F401
 
-from .kit import COMPUTES, add_analyst, add_reviewer, python
+from .kit import APPROVE, COMPUTES, add_analyst, add_reviewer, python
 from .sandbox_kit import PATIENCE, scratch_of
 
 pytestmark = [*COMPUTES, pytest.mark.slow]
@@ -115,6 +116,14 @@ def test_the_sandbox_of_the_agent_can_still_allow_a_closed_file():
     assert called(code, Path("exports"), sandbox=hx.Sandbox(read=["exports/.env"])).value == "REGION=north"
 
 
+def test_a_compiled_reader_finds_the_files_in_all_folders_of_the_working_directory():
+    Path("sales.csv").write_text("units\n10\n")
+    query = """f"select sum(units) from '{exports}/**/sales*.csv'\""""
+    assert called(f"import duckdb\ndef answer(exports):\n    return duckdb.sql({query}).fetchall()", Path()).value == [
+        (16,)
+    ]
+
+
 def keep_size_and_time(path):
     before = path.stat()
     path.write_text("units\n7\n")
@@ -198,12 +207,14 @@ def test_a_path_that_a_node_returns_opens_nothing_and_one_that_a_planner_names_d
         return Path("other/holdout.csv")
 
     add_planner(lab, serve, plan(add("analyst", "new1", "Look", after=["found", "sales"])))
-    analyst = add_analyst(lab, serve, reader("look", "found", "sales"), "Done.")
+    answer = in_turn(reader("look", "found", "sales"), "Done.")
+    analyst = serve(lambda prompt: APPROVE if "You vote on a proposal" in prompt else answer(prompt))
+    lab.add_agent(hx.LLMAgent("analyst", model="scripted", url=analyst.url, python=True))
     run = lab.start(hx.Dag.of(found), goal="Look", inputs={"sales": Path("exports/2026/sales.csv")})
     until(lambda: run.proposals)
     next(iter(run.proposals.values())).vote(lab.owner, True)
     assert run.wait(PATIENCE)["look"] == ["sales"]
-    assert "holdout.csv' begins" not in analyst.asked[0].prompt
+    assert not any("holdout.csv' begins" in request.prompt for request in analyst.asked)
 
 
 @pytest.mark.parametrize(
@@ -252,6 +263,7 @@ def test_a_folder_is_described_reviewed_forked_and_exported_without_a_copy_or_a_
         assert run.fork(inputs={"exports": Path("april").absolute()}).wait(PATIENCE)["answer"] == 40
         assert len(analyst.asked) == 2
         Path("analysis.py").write_text(run.code())
+        run.pull("analysis.py")
 
     for prompt in (analyst.asked[0].prompt, reviewer.asked[0].prompt):
         assert "'sales März.csv' begins:\nunits\n1" in prompt
