@@ -52,7 +52,8 @@ def fitting_answer(state: RunState, name: str) -> CodeAnswer | None:
 def has_gained_files(state: RunState, name: str) -> bool:
     """Whether a node was answered in words alone, and its agent may now read files that it could not read then."""
     spec = state.dag.nodes[name]
-    answer, seat = spec.answer, state.seats.get(spec.agent or "")
+    answer = spec.answer
+    seat = state.seats.get(spec.agent or "")
     if answer is None or answer.source or answer.sandbox is None or seat is None or not seat.computes:
         return False
     return seat.sandbox is None or not set(seat.sandbox.read) <= set(answer.sandbox["read"])

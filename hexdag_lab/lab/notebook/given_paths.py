@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Mapping
+from itertools import islice
 from pathlib import Path
 from typing import Any
 
@@ -36,8 +37,12 @@ def hints_for_texts(variables: Mapping[str, Any], sandbox: Sandbox | None) -> li
 
 
 def _texts_in(value: Any) -> list[str]:
-    items = value.values() if isinstance(value, dict) else value if isinstance(value, list | tuple) else [value]
-    return [item for item, _ in zip(items, range(MAX_ITEMS), strict=False) if isinstance(item, str)]
+    items = [value]
+    if isinstance(value, dict):
+        items = list(islice(value.values(), MAX_ITEMS))
+    elif isinstance(value, list | tuple):
+        items = list(value[:MAX_ITEMS])
+    return [item for item in items if isinstance(item, str)]
 
 
 def _is_closed_file(text: str, sandbox: Sandbox | None) -> bool:

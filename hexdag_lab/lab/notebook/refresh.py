@@ -141,7 +141,7 @@ def refresh(
 
 
 def expired_results(state: RunState, names: Collection[str]) -> dict[str, int]:
-    """Return the volatile answers among the nodes whose cells have just run, each with the fence of its result."""
+    """Return the expired answers among the nodes whose cells have just run, each with the fence of its result."""
     volatile = (name for name in names if name in state.dag and is_volatile(state.dag, name, state.inputs))
     records = {name: state.nodes[name] for name in volatile}
     # A reply in words may say that a file was closed, so it expires once that is open.

@@ -217,7 +217,7 @@ def _workbook_preview(file: ListedFile, room: int) -> Preview:
 
 
 def _parquet_preview(file: ListedFile, room: int) -> Preview:
-    from pyarrow.parquet import ParquetFile  # type: ignore[import-untyped]
+    from pyarrow.parquet import ParquetFile
 
     with ParquetFile(file.path) as table:  # only its footer is read
         columns = ", ".join(f"{field.name!r} {field.type}" for field in table.schema_arrow)
