@@ -96,7 +96,7 @@ from .admin import disk, saved_votes
 from .connection.connection import Connection
 from .connection.owner_names import namespaces_of
 from .corrected_keys import with_corrected_keys, with_held_code
-from .inputs import checked_place, inputs_of
+from .inputs import checked_place, inputs_of, path_expressions
 from .kernel import in_cell, public_names
 from .notebook.live_graph import REPEAT_AT_ONCE, LiveGraph, check_other_followers, live_graph_of
 from .queues import refusals as queue_refusals
@@ -2006,4 +2006,6 @@ def export_code(run: Run, version: int | None = None) -> code_export.ExportedMod
     number = view.state.version if version is None else view.version(version).number
     if has_regions(view.state.dag.nodes.get(CELLS)):
         return code_export.ExportedModule(file_hooks.file_support().text_of_run(view.state, number))
-    return diffs.version_code(view.state, number, earlier=source_change.stored_functions(run._connection.shipping))
+    shipping = run._connection.shipping
+    paths = path_expressions(view.state.versions[number - 1].inputs, shipping.read)
+    return diffs.version_code(view.state, number, earlier=source_change.stored_functions(shipping), paths=paths)
