@@ -150,7 +150,7 @@ class _MissingVotes:
 def _describe_failed_hold(question: Question) -> str:
     options = " or ".join(map(repr, question.ask.options))
     ways = f"on the Decide page, in lab.inbox(), or with: hexdag-lab answer {question.id} OPTION"
-    return f"{question.ask.text} Answer {options} {ways}"
+    return f"{question.ask.text} Answer {options} {ways}. The error: {question.ask.error}"
 
 
 def await_previews(feed: Feed, names: Iterable[str] | None = None) -> None:

@@ -33,7 +33,7 @@ class Ask:
     sent     the id of the try whose outcome is unknown. A model may repeat it in other words
     doubt    why that call is in doubt;  cause  identifies that. A node's questions with one cause share a card
     covers_all  whether the answer holds for all calls of its node with that cause, also for those still to come
-    watcher  if the lab asks, and not the node: the agent that holds the nodes below it, and has failed
+    watcher  if the lab asks, and not the node: the agent that holds the nodes below it, and has failed with `error`
     """
 
     text: str
@@ -53,6 +53,7 @@ class Ask:
     cause: str = ""
     covers_all: bool = False
     watcher: str = ""
+    error: str = ""
 
 
 @record

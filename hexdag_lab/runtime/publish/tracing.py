@@ -160,9 +160,8 @@ class TracedSpans:
                 self._nodes[event.node].add_event("safe point", {"number": event.number}, _nanoseconds(event.at))
             case ev.AttemptsWithdrawn():
                 for name in event.nodes:
-                    self._end(
-                        self._nodes.pop(name, None), event.at, state="WITHDRAWN", why=self._shown(name, event.why)
-                    )
+                    why = self._shown(name, event.why)
+                    self._end(self._nodes.pop(name, None), event.at, state="WITHDRAWN", why=why)
             case ev.VersionCommitted():
                 for name in (*event.restarted, *event.rerun, *event.changeset.removed):
                     why = NOT_SHOWN if event.proposal in self._private_proposals else self._shown(name, event.reason)

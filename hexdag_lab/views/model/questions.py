@@ -64,6 +64,8 @@ def question_card(state: RunState, question: Question, viewer: str = "", read: R
     ask, to = question.ask, may_answer(state, question)
     notes = [f"asked again, since {wording.clean(ask.why, 300)}"] if ask.why else []
     notes += [f"{wording.clean(agent, 40)} has no answer: {wording.clean(why, 120)}" for agent, why in question.silent]
+    if ask.error:
+        notes.append(f"{wording.clean(ask.watcher, 40)} has failed: {wording.clean(ask.error, 300)}")
     if viewer in to:
         notes += message_notes(state, question, read)
     # To run an action again is to approve its arguments, so these are never cut.

@@ -129,7 +129,7 @@ def test_the_agents_seconds_count_from_its_last_answer():
     lab.tick(29)
     assert not any(lab.state.open_questions())
     lab.tick(1)
-    assert "no answer within 30 s" in question_of(lab).ask.text
+    assert question_of(lab).ask.error == "no answer within 30 s"
 
 
 WAYS_TO_GO = {

@@ -287,6 +287,8 @@ def _about_run(event: ev.AnyEvent, node: str | None) -> str:  # noqa: C901
             return f"{event.by} changed who decides later calls of tools: {event.tool_policy}"
         case ev.ModelsSet():
             return f"{event.by} changed the prices or settings for calls of models"
+        case ev.ResultsHidden():
+            return f"{event.by} hides the results of {listed(event.nodes)}"
         case ev.HoldsPaused():
             return f"{event.agent} waits while other agents are called; its holds do not run out"
         case ev.HoldsResumed():
@@ -339,8 +341,6 @@ def _about_node(event: ev.AnyEvent) -> str:  # noqa: C901
             return f"{_held_nodes(event.node)} wait for {event.agent}"
         case ev.HoldAnswered():
             return f"{_held_nodes(event.node)} wait for the decision on {event.proposal}"
-        case ev.ResultsHidden():
-            return f"{event.by} hides the results of {listed(event.nodes)}"
         case ev.HoldFailed():
             return f"{_held_nodes(event.node)} wait for the answer to {event.question}"
         case ev.HoldRenewed():

@@ -150,17 +150,18 @@ def _fail(step: Step, agent: str, why: str, has_failed: Callable[[AgentHold], bo
         return
     first = failed_holds[0]
     id_ = f"{state.run}/{first.node}.{agent}-{first.event}"
-    text = _question_text(state, failed_holds, why)
-    open_question(step, first.node, id_, Ask(text, (ASK_AGAIN, GO_ON, CANCEL), to=(state.owner,), watcher=agent))
+    text = _question_text(state, failed_holds)
+    error = safe_line(shortened(masked_text(why), MAX_ERROR))
+    ask = Ask(text, (ASK_AGAIN, GO_ON, CANCEL), to=(state.owner,), watcher=agent, error=error)
+    open_question(step, first.node, id_, ask)
     for hold in failed_holds:
         step.emit(ev.HoldFailed, question=id_, **_about(state, hold))
 
 
-def _question_text(state: RunState, holds: list[AgentHold], why: str) -> str:
+def _question_text(state: RunState, holds: list[AgentHold]) -> str:
     watched_nodes = listed(sorted({hold.node for hold in holds}), most=MAX_NAMED)
     waiting_nodes = listed(sorted({name for hold in holds for name in _waiting_nodes(state, hold)}), most=MAX_NAMED)
-    error = safe_line(shortened(masked_text(why), MAX_ERROR))
-    return f"{holds[0].agent} could not check {watched_nodes} ({error}). Should {waiting_nodes} go on unchecked?"
+    return f"{holds[0].agent} could not check {watched_nodes}. Should {waiting_nodes} go on unchecked?"
 
 
 def _waiting_nodes(state: RunState, hold: AgentHold) -> list[str]:

@@ -169,7 +169,7 @@ def test_a_fallback_with_a_longer_context_gets_the_whole_page(lab, serve):
 
 
 def test_a_result_that_fits_no_model_names_its_tool(lab, serve):
-    with pytest.raises(hx.RunFailed, match=r"fetch has returned more than 10,000,000 characters.*let it return less"):
+    with pytest.raises(hx.RunFailed, match=r"let the tool fetch return less: .* more than 10,000,000 characters"):
         started(lab, researcher(serve(in_turn(*fetching(10_000_100))), [fetch])).wait(60)
 
 
