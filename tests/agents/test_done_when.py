@@ -545,7 +545,7 @@ def test_the_terminal_does_not_call_an_unmet_goal_a_success(tmp_path, capsys):
         wait_unmet(lab.start(hx.Dag.of(report), run_id="pumps", done_when=cites))
     main(["runs", "--store", store])
     assert "SUCCEEDED, goal not met" in capsys.readouterr().out
-    main(["attach", "pumps", "--pool", "inline", "--store", store])
+    assert main(["attach", "pumps", "--pool", "inline", "--store", store]) == 1
     printed = capsys.readouterr().out
     assert f"the goal is not met in v1: {NO_SOURCE}" in printed
     assert "run pumps is SUCCEEDED, goal not met" in printed

@@ -201,7 +201,7 @@ def test_a_folded_box_a_stack_and_the_last_row_of_a_table_count_their_stale_node
         unfold(graph, "Ten sites")
         unfold(graph, "Four fits")
         expect(graph).not_to_contain_text("stale")
-        graphs.set_alert_by_hand(run)
+        graphs.edit_alert(run)
         expect(head).to_contain_text("2 nodes · 2 stale")
         expect(head).to_have_accessible_name(re.compile("2 succeeded, 2 stale$"))
         expect(graph.get_by_role("button", name="fit × 4: 4 succeeded, 4 stale")).to_contain_text("4 stale")

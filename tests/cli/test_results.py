@@ -40,7 +40,7 @@ def test_a_run_is_mended_from_a_terminal(said):
     assert "run r is FAILED" in text
     code, text = said("set-result", "r", "load", "3", "--reason", "read it again", "--pool", "inline")
     assert (code, "run r is SUCCEEDED" in text) == (0, True)
-    assert said("rerun", "r", "load", "--pool", "inline")[0] == 0
+    assert said("rerun", "r", "load", "--pool", "inline")[0] == 1  # fit follows, and fails again
     code, text = said("revert", "r", "v3", "--pool", "inline")
     assert (code, "result restored: fit, load" in text) == (0, True)
     assert said("compare", "r", "v1", "v3") == said("compare", "r", "1", "3")

@@ -72,7 +72,7 @@ def test_an_agent_cannot_repeat_actions_without_a_person(book):
 
 
 def test_a_rerun_finds_its_item_although_the_list_has_changed(lab, book):
-    result(run := start(lab, amounts, work, book=book))
+    result(run := start(lab, amounts, work.as_node("work").but(effects=True), book=book))  # so that it stays
     run.set_result(amounts, [3, 1, 2])
     run.rerun(work, items=[0], actions=True)
     result(run)

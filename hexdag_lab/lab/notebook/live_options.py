@@ -75,8 +75,8 @@ def _propose_options(connection: Connection, run_id: str, options: Mapping[str, 
         latest = next((each for each in reversed(earlier) if getattr(each.new_rules, name) is not None), None)
         if latest is not None and _is_turned_down(latest) and _has_option(latest, name, values[name]):
             del values[name]  # *Run All* must not ask again
-            again = f"lab.attach({run_id!r}).proposal({latest.id!r}).propose_again() asks once more"
-            remarks.append(f"{name}= is not in force, because {latest.id} is {latest.state}; {again}")
+            advice = f"lab.attach({run_id!r}).proposal({latest.id!r}).propose_again() asks once more"
+            remarks.append(f"{name}= is not in force, because {latest.id} is {latest.state}; {advice}")
 
     pending = next((proposal for proposal in earlier if not proposal.terminal), None)
     if pending is not None and not all(_has_option(pending, name, values.get(name)) for name in given):

@@ -39,7 +39,7 @@ from .stamps import (
 )
 
 MOST_JOINED = 2000  #: paths that are put together from the folders, names and endings that a function mentions
-MOST_VARIABLES = 100  #: of the environment, for one result
+MAX_VARIABLES = 100  #: of the environment, for one result
 _ENDING = re.compile(r"\.\w{1,10}")
 _FILE_NAME = re.compile(r"[^\s{}%*]*\w\.[A-Za-z]\w{0,9}")
 _NO_MENTIONS = Mentions()
@@ -261,7 +261,7 @@ class Watch(CallWatch):
         if (environment := self._environment) is not None:
             # Most texts in lower case are no variables, so those count only if they are set.
             names = sorted(name for name in self._mentions.variables if name.isupper() or name in environment)
-            self._variables = {name: environment.get(name) for name in names[:MOST_VARIABLES]}
+            self._variables = {name: environment.get(name) for name in names[:MAX_VARIABLES]}
 
     def files(self) -> Files | None:
         """The files and environment variables that the attempt has read; None if its files cannot be watched."""

@@ -54,7 +54,7 @@ def test_a_planner_is_told_which_agents_have_tools(lab, serve):
 def test_a_planner_is_told_only_of_the_turns_that_it_will_get(lab, serve, has_more):
     planner = add_planner(lab, serve, FIRST, watches=["writer"] * has_more)
     add_writer(lab, serve, "done [1]")
-    lab.start(goal="Compare", done_when=cites if has_more else None).wait(PATIENCE)
+    lab.start(goal="Compare", done_when=cites if has_more else None).wait_for_inbox(PATIENCE)
     prompt = planner.asked[0].prompt
     assert "You will be asked again if a node fails" in prompt
     assert ("the goal's check is not met" in prompt, "after each result of writer" in prompt) == (has_more, has_more)
@@ -159,7 +159,7 @@ def test_a_planner_is_told_which_tools_act_and_how_long_a_text_is(lab, serve):
 def test_a_planner_is_told_what_the_check_reads(lab, serve, done_when, told):
     planner = add_planner(lab, serve, FIRST)
     add_writer(lab, serve, "done [1]")
-    lab.start(goal="Compare", done_when=done_when).wait(PATIENCE)
+    lab.start(goal="Compare", done_when=done_when).wait_for_inbox(PATIENCE)
     assert told in planner.asked[0].prompt
 
 
@@ -175,9 +175,9 @@ def test_a_task_is_not_told_that_the_graph_has_the_wrong_shape(lab, serve):
     assert "one node" not in writer.asked[-1].prompt
 
 
-def test_the_warning_for_several_last_nodes_says_how_to_name_one(lab):
+def test_the_error_for_several_last_nodes_says_how_to_name_one(lab):
     dag = hx.Dag.of(hx.NodeSpec("report", lambda: "[1]"), hx.NodeSpec("side", lambda: 1))
-    with pytest.warns(UserWarning, match="can name one node, such as `report`"):
+    with pytest.raises(hx.GoalNotMet, match="can name one node, such as `report`"):
         lab.start(dag, done_when=lambda result: True).wait(PATIENCE)
     run = lab.start(dag, done_when=lambda report: True)
     run.wait(PATIENCE)

@@ -389,6 +389,12 @@ def test_only_the_first_live_can_choose_the_policy_without_a_vote(asking):
     assert asking.get("run.state.policy") == hx.HumanApproval()
 
 
+def test_without_a_planner_a_new_goal_is_answered_again(asking):
+    for expression, expected in (("sum(sales)", 6), ("max(sales)", 3)):
+        asking.cell(f"run = lab.live(goal='Compute <{expression}>', inputs={{'sales': sales}})")
+        assert asking.get(f"run.wait({PATIENCE})") == {"answer": expected}
+
+
 def test_a_policy_that_comes_during_a_vote_decides_it(asking):
     asking.team.reviewer.close()
     asking.cells(asking.team.agent("reviewer"), TOTAL)

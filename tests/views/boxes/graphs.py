@@ -91,9 +91,9 @@ def finished_sites(run):
     run.wait(60)
 
 
-def set_alert_by_hand(run):
-    """All other nodes become stale."""
-    proposal = run.set_result("alert", 2, by="marie")
+def edit_alert(run):
+    """All nodes become outdated."""
+    proposal = run.reload(hx.NodeSpec("alert", lambda: 2), by="marie")
     if not proposal.terminal:
         proposal.vote("dana", "approve")
     assert proposal.wait(30) == "APPLIED"

@@ -93,8 +93,8 @@ def test_a_static_picture_marks_or_counts_each_stale_node():
         run = lab.start(hx.Dag.of(node("alert")))
         graphs.finished_sites(run)
         assert not stale_texts()
-        graphs.set_alert_by_hand(run)
-        assert stale_texts() == {"✓ stale": 24, "2 more · 6 stale": 1, "4 stale": 1, "stale": 2}
+        graphs.edit_alert(run)
+        assert stale_texts() == {"✓ stale": 24, "2 more · 6 stale": 1, "4 stale": 1, "stale": 3}
 
 
 def test_the_box_of_a_table_counts_the_nodes_that_others_have_changed(run):

@@ -485,7 +485,7 @@ class Toolbox:
         actions: bool = False,
         title: str = "",
     ) -> dict[str, Any]:
-        """Propose to rerun a finished node, or some `items`. To repeat its `actions` needs a person."""
+        """Propose to rerun a node, or some `items`, and the nodes below. To repeat its `actions` needs a person."""
 
         def make(target: Run) -> ProposalHandle:
             return target.rerun(

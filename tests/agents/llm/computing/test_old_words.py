@@ -46,10 +46,10 @@ def test_screens_put_old_words_below_the_result(lab, serve):
 
 
 @pytest.mark.filterwarnings("ignore::hexdag_lab.StaleWarning")
-def test_an_answer_below_an_outdated_value_has_not_run_again(lab, serve):
+def test_an_answer_that_stays_below_a_value_set_by_hand_has_not_run_again(lab, serve):
     add_reviewer(lab, serve)
-    run, _ = answered(lab, serve, nodes=[sales, question()])
-    run.propose(hx.Changeset.on(run.dag).replace_node("sales", hx.NodeSpec("sales", lambda: 0), finished="keep"))
+    run, _ = answered(lab, serve, nodes=[sales, question(effects=True)])
+    run.set_result("sales", sales_of(4, 5))
     assert run.wait(120)["answer"] == 6
     finding = finding_of(run.view, "answer")
     assert "".join(finding["byline"]) == "By analyst · approved by reviewer · v2"

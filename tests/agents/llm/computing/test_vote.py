@@ -299,6 +299,6 @@ def test_the_checks_reason_reaches_the_task_without_a_vote(lab, serve):
 def test_the_check_asks_again_three_times_at_most(lab, serve):
     add_analyst(lab, serve, *total_times(2), "It is right.")
     run = ask(lab, done_when=is_six)
-    with pytest.warns(UserWarning, match="12 is too much"):
+    with pytest.raises(hx.GoalNotMet, match="12 is too much"):
         results_of(run)
     assert len(run.state.nodes["answer"].notes.given) == 3
