@@ -84,8 +84,8 @@ def _propose_options(connection: Connection, run_id: str, options: Mapping[str, 
         pending = None
     if pending is None and values:
         rules = _as_rules(connection, state, values, keeps_tool_policy=options.get("tool_policy") is not None)
-        made = submit(connection, run_id, Changeset.on(state.dag), by=owner, reason=_REASON, steers=rules)
-        pending = connection.feed(run_id).state.proposals[made.id]
+        handle = submit(connection, run_id, Changeset.on(state.dag), by=owner, reason=_REASON, steers=rules)
+        pending = connection.feed(run_id).state.proposals[handle.id]
         if rules.goal is not None and pending.state is not ProposalState.REJECTED:
             _propose_goal_task(connection, state, rules.goal)
     if values and pending is not None and pending.state is not ProposalState.APPLIED:
