@@ -161,7 +161,7 @@ def progress_of_studies(run: hx.Run) -> list[tuple[object, ...]]:
 
 @contextmanager
 def busy_lab(store: str, verb: str) -> Iterator[tuple[hx.Lab, hx.Run]]:
-    """The run "r" has a failed node, a stale one, a question, the rejected proposal r/p3 and the open one r/p4. It
+    """The run "r" has a failed node, a question, the rejected proposal r/p3 and the open one r/p4. It
     rests if `verb` is "finish", and is paused for "resume". Any person's vote decides."""
     with hx.Lab(pool="inline", store=store, owner="dana", policy="pair", catalog=hx.Catalog(extra)) as lab:
         lab.add_agent(hx.Agent("bot", role="executor"))
@@ -220,6 +220,8 @@ def busy_lab(store: str, verb: str) -> Iterator[tuple[hx.Lab, hx.Run]]:
 
 def prepare(run: hx.Run, verb: str) -> None:
     """Give an action something to take back."""
+    if verb in ("stale", "run-stale"):
+        run.reload(hx.NodeSpec("load", lambda: 2), by="orchestrator-person").vote("dana", "approve")
     if verb == "resume":
         run.pause()
     if verb in ("remove_note", "remove-notes"):
