@@ -9,10 +9,9 @@ from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.wording import shortened
 from hexdag_lab.core.machine.discussion.events import TurnBegan, TurnEnded
 from hexdag_lab.core.machine.discussion.turns import why_settled
-from hexdag_lab.core.machine.proposals import apply_proposal
+from hexdag_lab.core.machine.proposals import apply_proposal, tool_votes
 from hexdag_lab.core.machine.proposals import conflicts as proposal_conflicts
 from hexdag_lab.core.machine.proposals.lost_work import lost_proposals
-from hexdag_lab.core.machine.proposals.tool_votes import describe_objections
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.core.proposals.turn import AgentFailure, AgentTurn
@@ -129,7 +128,7 @@ def _cause_of_end(state: RunState, proposal: Proposal) -> str:
     """Return who has rejected a proposal and why. Its own `why` only has the shares of the vote."""
     is_voted_down = proposal.state is ProposalState.REJECTED and proposal.broken is None
     if is_voted_down and not proposal.sealed_to("", state.policy_for(proposal)):
-        return describe_objections(proposal) or proposal.why
+        return tool_votes.describe_objections(proposal) or proposal.why
     return proposal.why
 
 
