@@ -22,6 +22,7 @@ from panel.custom import JSComponent
 from panel.io.notebook import push
 from panel.io.state import set_curdoc
 from panel.models.esm import DataEvent, ESMEvent
+from tornado.web import RequestHandler
 
 from .model.messages import GoMessage, ToPage, ToServer
 from .render.module import STATIC
@@ -157,7 +158,7 @@ def login_visit(document: Document) -> Visit:
     return Visit(login=pn.state.cookies[LOGIN_COOKIE], exit=address)
 
 
-def _end_login(self: LogoutHandler) -> None:
+def _end_login(self: RequestHandler) -> None:
     if self.get_signed_cookie(LOGIN_COOKIE, max_age_days=pn.config.oauth_expiry):
         sign_out(login=self.cookies[LOGIN_COOKIE].value)
 
