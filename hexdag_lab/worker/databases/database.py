@@ -49,7 +49,7 @@ class Database(DataSource):
             kinds = "a connection of sqlite3 or DuckDB, or an engine of SQLAlchemy"
             raise TypeError(f"hx.Database takes {kinds}, not {type(connection).__name__}")
         self._connection: Any = connection  # a `Location` once it has been given or stored
-        self._read_only_account = read_only_account
+        self._read_only_account: bool = read_only_account
         if _is_server(connection):  # from now on this process has the login, for which a node may be waiting
             self._locate()
 

@@ -105,7 +105,8 @@ def _state_of(connection: Any) -> tuple[str | None, bool, bool]:
             rows = cursor.sql(databases).fetchall()
         if len(rows) > 1:
             raise
-        return *rows[0], False
+        path, is_read_only = rows[0]
+        return path, is_read_only, False
     return path, is_read_only, first == second
 
 
