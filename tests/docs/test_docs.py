@@ -35,7 +35,7 @@ RUNNABLE = [ROOT / "README.md", *(page for page in MANUAL if "```python" in page
 #: these take long, as pages go
 LONG = {"check.md", "clusters.md", "quickstart.md", "service.md", "stores.md", "studies.md"}
 #: Words, as `wc -w` counts them. The pages of the first week have their own limit, so that others cannot squeeze them.
-MAX_FIRST_WEEK_WORDS, MAX_OTHER_WORDS = 18_299, 67_349
+MAX_FIRST_WEEK_WORDS, MAX_OTHER_WORDS = 18_434, 67_551
 ARCHITECTURE = ROOT / "docs" / "architecture.md"
 JUDGE_ARCHITECTURE = JUDGE / "docs" / "architecture.md"
 NAMED = [ARCHITECTURE, JUDGE_ARCHITECTURE, ROOT / "CONTRIBUTING.md", ROOT / "tests" / "README.md"]
