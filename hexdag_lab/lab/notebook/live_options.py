@@ -185,10 +185,10 @@ def _differs(state: RunState, name: str, value: Any) -> bool:
             stored = state.discussion.done_when
             return stored is None or digest_of_check(value) != stored.digest
         case "policy":
-            given, stored = policy_of(value), state.policy
+            given = policy_of(value)
             # A catalog with risky operations has wrapped the policy that the run was given.
-            is_wrapped = isinstance(stored, PersonForRisk) and _is_same_policy(given, stored.policy)
-            return not (is_wrapped or _is_same_policy(given, stored))
+            is_wrapped = isinstance(state.policy, PersonForRisk) and _is_same_policy(given, state.policy.policy)
+            return not (is_wrapped or _is_same_policy(given, state.policy))
         case "tool_policy":
             return not _is_same_policy(tool_policy_of(value), state.tool_policy)
         case "budget":
