@@ -58,7 +58,7 @@ def read_case_globals(
 def _own_functions(tool: Callable[..., Any]) -> list[FunctionType]:
     """Return the user's functions and methods that a tool may call, itself included."""
     functions = []
-    classes = []
+    classes: list[type] = []
     names = {"__call__"}
     visited = dict[int, Any]()  # it keeps the objects, or their ids could be used again
     pending: list[Any] = [tool]

@@ -22,20 +22,20 @@ CAUSE = "failed run"  #: by which all nodes of a run find that one question
 def ask_about_failed_run(announced: AnnouncedStep) -> StepGrant | None:
     """Return the grant for a new action that waits for that question, or that was done; None if it is to begin."""
     intent = announced.intent
-    found = _equal_action(announced)
-    if found is None:
+    action = _equal_action(announced)
+    if action is None:
         return None
     question = _find_question(announced.step.state)
     if question is None:
-        ask = _ask_about(announced, found.run)
+        ask = _ask_about(announced, action.run)
         return announced.hold_back(is_in_doubt=False) or announced.wait_for(announced.open_question(ask))
     if not question.by:
         return announced.hold_back(is_in_doubt=False, keeps=question.id) or announced.wait_for(question.id)
     if question.value == json.dumps(RUN_AGAIN):
         return None
     # A tool that can see more than its arguments may have acted for another item.
-    is_same_case = _has_same_place(announced, found.entry) or not intent.params
-    return adopt(announced, found.entry, intent.key, is_same_case=is_same_case)
+    is_same_case = _has_same_place(announced, action.entry) or not intent.params
+    return adopt(announced, action.entry, intent.key, is_same_case=is_same_case)
 
 
 def _equal_action(announced: AnnouncedStep) -> FailedRunAction | None:
