@@ -11,6 +11,7 @@ from pathlib import Path
 from random import Random
 
 import hexdag_lab as hx
+from hexdag_lab.core.machine.proposals.holding import CANCEL
 from hexdag_lab.core.runs.question import RUN_AGAIN, WAS_DONE
 from hexdag_lab.lab.question import QuestionHandle
 
@@ -66,7 +67,7 @@ def note_vote(witness: Path, proposal: hx.ProposalHandle, choice: str) -> None:
 def answer(witness: Path, question: QuestionHandle, by: str, draw: Random) -> None:
     """Whether an action was done, people look up in the book."""
     if WAS_DONE not in question.options:
-        question.answer(by, draw.choice(question.options))
+        question.answer(by, draw.choice([option for option in question.options if option != CANCEL]))
         return
     tool = "refund" if "refund(" in question.text else "greet"
     ticket = int(re.findall(r"ticket=(\d+)", question.text)[0])  # in a group, it may be that of a message
