@@ -33,7 +33,7 @@ def answer(shop):
 
 def seconds_from_sandbox(engine: sqlalchemy.Engine) -> float:
     model = in_turn(ToolCall("run_python", {"code": ANSWER}), "These are the times.")
-    with ScriptedEndpoint(model) as server, hx.Lab() as lab:
+    with ScriptedEndpoint(model) as server, hx.Lab(store="memory://") as lab:
         lab.add_agent(hx.LLMAgent("analyst", model="scripted", url=server.url, python=True))
         return float(statistics.median(lab.start(goal="How long?", inputs={"shop": engine}).wait(600)["answer"]))
 
