@@ -68,3 +68,6 @@ class WorkerServices(NamedTuple):
 
 #: Those of the running attempt, if its node computes. It starts sandboxes with them.
 current_services: ContextVar[WorkerServices] = ContextVar("hexdag_lab_services")
+
+#: How this process connects to database servers, as in `Surroundings.logins`.
+known_logins: dict[str, bytes] = {}

@@ -9,7 +9,7 @@ import hexdag_lab as hx
 from hexdag_lab.views.model.finding import finding_of
 from hexdag_lab.worker.databases import engines, server
 from hexdag_lab.worker.databases.database import with_databases
-from hexdag_lab.worker.surroundings.process import known_logins
+from hexdag_lab.worker.services import known_logins
 from tests.agents.llm.computing.kit import COMPUTES, add_analyst, python
 from tests.postgres import DRIVERS, PASSWORD, running_postgres
 from tests.runtime.kit import until

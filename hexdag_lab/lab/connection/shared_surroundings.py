@@ -27,8 +27,9 @@ from hexdag_lab.runtime.artifacts.stored_surroundings import Holder, holder_of, 
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.journal.hmac_key import HmacKey
 from hexdag_lab.runtime.stores import owner_id
+from hexdag_lab.worker.services import known_logins
 from hexdag_lab.worker.surroundings.context_models import context_notices
-from hexdag_lab.worker.surroundings.process import here, known_logins
+from hexdag_lab.worker.surroundings.process import here
 from hexdag_lab.worker.surroundings.settings import remember_main_thread
 
 from .client import LabClient

@@ -53,9 +53,10 @@ from hexdag_lab.worker.process.slots import SlotClaim, Slots, function_of
 from hexdag_lab.worker.process.withdrawal import Withdrawal
 from hexdag_lab.worker.safepoint import Answers
 from hexdag_lab.worker.sandbox import confine
+from hexdag_lab.worker.services import known_logins
 from hexdag_lab.worker.surroundings import in_process
 from hexdag_lab.worker.surroundings.attempt import execute_watched
-from hexdag_lab.worker.surroundings.process import here, known_logins
+from hexdag_lab.worker.surroundings.process import here
 from hexdag_lab.worker.versions import Versions
 
 from .priority import FIRST, Priorities, Priority

@@ -22,10 +22,11 @@ from hexdag_lab.worker.context import SendMessage
 from hexdag_lab.worker.execute import NOTHING, AttemptOutcome, WorkerServices
 from hexdag_lab.worker.process.slots import POLL_INTERVAL, SlotClaim, function_of
 from hexdag_lab.worker.process.withdrawal import Withdrawal
+from hexdag_lab.worker.services import known_logins
 from hexdag_lab.worker.steps.dry_guards import only_runs_nodes
 from hexdag_lab.worker.surroundings import applied as applied_settings
 from hexdag_lab.worker.surroundings.attempt import execute_watched
-from hexdag_lab.worker.surroundings.process import FILE_PREFIX, WorkerProcess, here, known_logins, saved
+from hexdag_lab.worker.surroundings.process import FILE_PREFIX, WorkerProcess, here, saved
 
 from . import internals
 from .lab_worker import LabWorker, actions_of, is_wanted, slots_of

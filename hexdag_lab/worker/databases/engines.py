@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
 from hexdag_lab.core.base.errors import Refused
-from hexdag_lab.worker.surroundings.process import known_logins
+from hexdag_lab.worker.services import known_logins
 
 from . import postgresql
 from .location import refusal

@@ -1,6 +1,6 @@
 """A database on a server. Only its address is stored as an input.
 
-The *login* that goes with an address stays in `surroundings.process.known_logins`. It reaches the lab's own workers
+The *login* that goes with an address stays in `services.known_logins`. It reaches the lab's own workers
 with the run's other secrets, and never a sandbox.
 """
 
@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.runs.sandbox import GB, MB
 from hexdag_lab.pickling.stored_pickles import load_stored
-from hexdag_lab.worker.surroundings.process import known_logins
+from hexdag_lab.worker.services import known_logins
 
 from . import postgresql
 from .location import Location, QueryFailed

@@ -23,6 +23,7 @@ from hexdag_lab.core.dag.code.own_code import package_of
 from hexdag_lab.core.runs.settings import AssignedSetting
 from hexdag_lab.core.runs.surroundings import RunNotice, Surroundings
 from hexdag_lab.pickling.ship import is_own
+from hexdag_lab.worker.services import known_logins
 
 from . import applied as applied_settings
 from . import assigned, held_modules, settings
@@ -34,9 +35,6 @@ _NOT_THE_USERS = (
     "_PYVIZ_", "_RJEM_", "__DASK_",
 )  # fmt: skip
 _HOMES = ("joblib.externals.loky.reusable_executor", "loky.reusable_executor")
-
-known_logins: dict[str, bytes] = {}
-"""The `Surroundings.logins` of this process."""
 
 
 def here(
