@@ -38,7 +38,7 @@ from hexdag_lab.runtime.artifacts.results import Tell
 from hexdag_lab.runtime.publish.feed import Feed
 from hexdag_lab.runtime.thread import result
 from hexdag_lab.serialization import preview as previewing
-from hexdag_lab.worker.surroundings.process import known_logins
+from hexdag_lab.worker.services import known_logins
 
 from .kernel import deaf_in_cells, in_cell, in_main_thread
 

@@ -72,12 +72,11 @@ from .process.timeout import RunningCall, call_with_timeout
 from .reporter.attempt_calls import AttemptCalls
 from .safepoint import AttemptMoved, SafePoints, driven
 from .services import WorkerServices as WorkerServices
-from .services import current_services
+from .services import current_services, known_logins
 from .showing import SMALL_PREVIEW, Showing
 from .source import SourceText
 from .steps.dry_guards import guarding
 from .steps.scope import AttemptSteps, InputIds, StepScope, WouldListen, current_scope
-from .surroundings.process import known_logins
 from .unnamed_code import offer_helpers
 
 
