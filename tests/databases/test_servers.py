@@ -173,7 +173,7 @@ def test_its_cell_always_runs_the_answer_and_the_password_goes_nowhere(notebook,
     notebook.cells(team.first_cell(pool=pool), connect_cell(postgres, shop))
     notebook.cell(TOTAL, "total")
     everything = "repr([__import__('os').environ, vars(shop)])"
-    logins = "__import__('hexdag_lab.worker.surroundings.process', fromlist=['_']).known_logins"
+    logins = "__import__('hexdag_lab.worker.services', fromlist=['_']).known_logins"
     notebook.cell(f"%%ask inside(shop)\nCompute <{everything} + str({logins})>", "inside")
     assert notebook.get(f"total.result({PATIENCE})") == 3
     inside = notebook.get(f"inside.result({PATIENCE})")
