@@ -24,9 +24,6 @@ from .process.withdrawal import Withdrawal
 from .reporter.attempt_calls import LabLink
 from .safepoint import Answers
 
-known_logins: dict[str, bytes] = {}
-"""The `Surroundings.logins` of this process."""
-
 
 class WorkerServices(NamedTuple):
     """The services of a process for its attempts.

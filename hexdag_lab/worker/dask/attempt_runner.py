@@ -201,7 +201,8 @@ class AttemptRunner:
         """Gives this process the run's folder, settings and modules, and runs the attempt; or uses a sandbox."""
         if task.confined is not None:
             return self._confined(task, code, send, surroundings)
-        assert world.seat is not None
+        seat = world.seat
+        assert seat is not None
         if not labs_here:
             only_runs_nodes.set()
         scope = f"{self._topic}/{task.run}"
@@ -219,7 +220,7 @@ class AttemptRunner:
             joins = bool(self._running)
             if self._alone and self._folder and not joins and (notice := _process().enter(wanted, scope)) is not None:
                 send(notice)
-            self._running.add(world.seat)
+            self._running.add(seat)
             self._imports_files = bool(files) or (joins and self._imports_files)
         try:
             if wanted is not None:
@@ -241,7 +242,7 @@ class AttemptRunner:
                     task, code, upstream, send, world, scope=scope, alone=self._alone, joins=joins, wanted=wanted
                 )
         finally:
-            self._leave(world.seat)
+            self._leave(seat)
 
     def _leave(self, seat: SlotClaim) -> None:
         with self._lock:
