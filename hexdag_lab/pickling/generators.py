@@ -9,6 +9,7 @@ Threads share their globals, and that is why it is not enough to set a seed befo
 
 from __future__ import annotations
 
+import os
 import pickle
 import random
 import sys
@@ -38,8 +39,11 @@ class ScopeDraws:
     seeds: Seeds
     names: tuple[object, ...]
     generators: dict[object, Any] = field(default_factory=dict)  #: by the split generator that they serve
+    pid: int = field(default_factory=os.getpid)
 
     def generator_for(self, split: _Split) -> Any:
+        if split.module == RANDOM and os.getpid() != self.pid:
+            return split.original  # Python gives that one a new seed in each child, or all would draw alike
         if (generator := self.generators.get(split)) is None:
             generator = self.generators.setdefault(split, self._new_generator(split))
         return generator

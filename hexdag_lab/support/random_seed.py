@@ -8,12 +8,12 @@ That function repeats a short seed to fill the state, whereas the system's entro
 from __future__ import annotations
 
 import random
-from functools import lru_cache
 from itertools import accumulate
 
 WORDS = 624  #: of the state; a *twist* replaces them all
-MAX_TWISTS = 400  #: since the seed, which are 125,000 calls of `random()`. Undoing them takes a tenth of a second
+MAX_TWISTS = 400  #: since the seed, which are 125,000 calls of `random()`
 _COMPARED = 100  #: words, of which a seed may have half
+_START = slice(1, 9)  #: identifies a state. A twist does not keep all of the very first word
 _SHIFT = 397
 _TWIST = 0x9908B0DF
 _HIGH_BIT, _MASK = 1 << 31, (1 << 32) - 1
@@ -30,15 +30,25 @@ def _next_word(word: int, at: int) -> int:
 _BEFORE_SEED = list(accumulate(range(1, WORDS), _next_word, initial=19650218))
 
 
+#: The start of the state that was last looked at, and its seed. A later search ends there.
+_last_search: tuple[list[int], str] = ([], "")
+
+
 def seed_of(generator: random.Random) -> str:
     """Return a text that identifies the seed of a generator; empty if it had none."""
-    return _seed_before(generator.getstate()[1][:WORDS])
+    global _last_search
+    words = list(generator.getstate()[1][:WORDS])
+    start = words[_START]
+    seed = _seed_before(words)
+    _last_search = start, seed
+    return seed
 
 
-@lru_cache(maxsize=1)
-def _seed_before(state: tuple[int, ...]) -> str:
-    words = list(state)
+def _seed_before(words: list[int]) -> str:
+    known_start, known_seed = _last_search
     for _ in range(MAX_TWISTS):
+        if words[_START] == known_start:
+            return known_seed
         seed_words = _seed_words(words)
         if len(seed_words) <= _COMPARED // 2:
             return str(sorted(seed_words))
@@ -54,12 +64,11 @@ def _seed_words(words: list[int]) -> set[int]:
 
 
 def _undo_twist(words: list[int]) -> None:
-    def joined(at: int) -> int:
-        """Return the high bit of an old word, with the other bits of the next one."""
+    """A twist has mixed the high bit of each old word, and the other bits of the next one, into the new word."""
+    for at in reversed(range(-1, WORDS)):
         word = words[at] ^ words[(at + _SHIFT) % WORDS]
-        if word & _HIGH_BIT:
-            return (word ^ _TWIST) << 1 | 1
-        return word << 1
-
-    for at in reversed(range(WORDS)):
-        words[at] = joined(at) & _HIGH_BIT | joined(at - 1) & (_HIGH_BIT - 1)
+        joined = (word ^ _TWIST) << 1 | 1 if word & _HIGH_BIT else word << 1
+        if at >= 0:
+            words[at] = joined & _HIGH_BIT
+        if at < WORDS - 1:
+            words[at + 1] |= joined & (_HIGH_BIT - 1)

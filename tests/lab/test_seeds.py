@@ -1,5 +1,6 @@
 """With a seed, each node, item, case and rerun draws its own numbers, and a second run repeats them."""
 
+import os
 import random
 from concurrent.futures import ThreadPoolExecutor
 from random import getrandbits
@@ -128,9 +129,35 @@ def test_a_seed_inside_a_node_gives_its_usual_numbers(lab):
 def test_a_seed_is_recognised_after_many_draws(seed):
     generator = random.Random(seed)
     found = seed_of(generator)
+    assert found not in ("", seed_of(random.Random(1)))
     generator.randbytes(20_000)
-    assert seed_of(generator) == found != ""
-    assert found != seed_of(random.Random(1))
+    assert seed_of(generator) == found
+
+
+def test_a_seed_that_was_found_outlasts_the_limit_of_one_search(monkeypatch):
+    monkeypatch.setattr("hexdag_lab.support.random_seed.MAX_TWISTS", 5)
+    generator = random.Random(1)
+    found = seed_of(generator)
+    for _ in range(10):
+        generator.randbytes(5000)
+        assert seed_of(generator) == found != ""
+
+
+@pytest.mark.filterwarnings("ignore:This process .* is multi-threaded")
+def test_the_children_of_a_node_do_not_all_draw_alike(lab):
+    def in_child():
+        reader, writer = os.pipe()
+        if not (child := os.fork()):
+            os.write(writer, random.randbytes(8))
+            os._exit(0)
+        os.waitpid(child, 0)
+        os.close(writer)
+        with os.fdopen(reader, "rb") as pipe:
+            return pipe.read(8)
+
+    random.seed(1)
+    run = lab.start(hx.Dag.of(hx.NodeSpec("draw", lambda: {in_child(), in_child()})))
+    assert len(run.wait(60)["draw"]) == 2
 
 
 @pytest.mark.slow

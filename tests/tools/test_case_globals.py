@@ -21,6 +21,15 @@ SHOP = "class Shop:\n    def pay(self): return self.account\n    def choose(self
         ("class Settings: TENANT = 'a'\ndef tool(): return Settings.TENANT", ["Settings.TENANT"]),
         ("import contextvars\nuser = contextvars.ContextVar('u')\nuser.set(1)\ndef tool(): user.get()", ["user"]),
         ("tool = (lambda customer: lambda: customer)('ann')", ["customer"]),
+        ("import os\ndef tool(): return os.getenv('CUSTOMER'), os.environ['PATH']", ["environ.CUSTOMER"]),
+        ("import argparse\nargs = argparse.Namespace(user=1, to=2)\ndef tool(): return args.user", ["args.user"]),
+        ("BODY = {'customer': 1, 'amount': 2}\ndef tool(): return print(**BODY)", ["BODY.customer"]),
+        ("RECIPIENTS = ['ann']\n_user = 1\ndef tool(): return RECIPIENTS, _user", ["RECIPIENTS", "_user"]),
+        ("USER = 1\nclass Api:\n    @staticmethod\n    def pay(): return USER\ndef tool(): Api.pay()", ["USER"]),
+        ("USER = 1\nclass Api:\n    def __init__(self): self.user = USER\ndef tool(): Api()", ["USER"]),
+        ("class A:\n    def __init__(self): self.user = 1\napi = A()\ndef tool(): return api.user", ["api.user"]),
+        ("import functools\nUSER = 1\ntool = functools.partial(lambda amount: USER, 5)", ["USER"]),
+        ("name = user = 'left by a loop'\ndef tool(row): return row.name, row['user']", []),
         ("TIMEOUT = MAX_ITEMS = REQUEST_ID = 5\ndef tool(): return TIMEOUT, MAX_ITEMS, REQUEST_ID", []),
         ("STRIPE_KEY = MODEL_NAME = 'a'\ndef tool(): return STRIPE_KEY, MODEL_NAME", []),
         ("ORDERS = ['A-1']\ndef tool(order): ORDERS.append(order)", []),
@@ -29,7 +38,8 @@ SHOP = "class Shop:\n    def pay(self): return self.account\n    def choose(self
         ("class Db:\n    def add(self): self.last_id += 1\ndb = Db()\ndb.last_id = 0\ndef tool(): db.add()", []),
     ],
 )
-def test_only_the_globals_that_name_the_case_count(program, names):
+def test_only_the_globals_that_name_the_case_count(program, names, monkeypatch):
+    monkeypatch.setenv("CUSTOMER", "ann")
     variables = {"__name__": "__main__"}
     exec(program, variables)
     assert [name for name, _ in read_case_globals(variables["tool"], [], FreshValues())] == names

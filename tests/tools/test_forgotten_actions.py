@@ -162,7 +162,8 @@ def test_each_note_asks_before_it_repeats_the_effects_below_also_after_a_restart
     request(restartable.lab)
     run = restartable.restart(run)
     request(restartable.lab).answer(ME, "keep its result")
-    assert (dict(run.wait(PATIENCE)), len(lines(book))) == ({"work": [1], "publish": [0]}, 1)
+    with pytest.warns(hx.StaleWarning, match="publish"):
+        assert (dict(run.wait(PATIENCE)), len(lines(book))) == ({"work": [1], "publish": [0]}, 1)
     run.steer("work", "B")
     request(restartable.lab).answer(ME, "run it again")
     assert (run.wait(PATIENCE)["publish"], len(lines(book))) == ([2], 2)

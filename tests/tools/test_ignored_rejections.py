@@ -7,7 +7,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.testing.endpoint import ScriptedEndpoint, ToolCall
-from tests.tools.desk import ME, error_of, lines, pay, refund, request, result, send, start, until
+from tests.tools.desk import ME, error_of, lines, note, pay, refund, request, requests, result, send, start, until
 
 #: It has no source, like the code of a cell on a worker.
 PROGRAM = """
@@ -43,13 +43,18 @@ IGNORING = [
     "outer(book)",
     "await send(book, 'hi')",
     "await async_helper(book)",
+    "[refund(book, amount) for amount in [60] if amount]",
+    "{amount: await send(book, text) for amount in [60] for text in ['hi']}",
+    "await asyncio.gather(async_helper(book), asyncio.sleep(0))",
 ]
 KEEPING = [
     "receipt = refund(book, 60)\nkept = [receipt]",
     "kept.append(helper(book))",
     "kept.extend(map(refund, [book], [60]))",
     "kept.append(await async_helper(book))",
+    "kept = [refund(book, amount) for amount in [60]]",
     "kept = await asyncio.gather(send(book, 'hi'))",
+    "task = asyncio.create_task(send(book, 'hi'))\nawait asyncio.gather(task)\nkept = [task.result()]",
     "kept.append(await asyncio.to_thread(refund, book, 60))",
 ]
 
@@ -69,6 +74,23 @@ def test_the_calling_statement_decides_whether_a_rejection_is_raised(lab, book, 
 
 def test_it_is_raised_on_any_pool(any_lab, book):
     assert outcome_of(any_lab, book, "helper(book)") == "raised"
+
+
+def test_the_approved_calls_of_a_gather_end_before_it_raises(lab, book):
+    @hx.tool(approve=True)
+    async def post(book, text):
+        for _ in range(200):
+            await asyncio.sleep(0)
+        note(book, text)
+
+    async def work(book):
+        await asyncio.gather(*(post(book, text) for text in "abc"))
+
+    run = start(lab, work, book=book)
+    for call in requests(lab, 3):
+        call.vote(ME, "approve" if call.step.arguments["text"] == "c" else "reject")
+    assert "CallRejected" in error_of(run)
+    assert (lines(book), [action.state for action in run.actions]) == (["c"], ["done"])
 
 
 def test_an_uncaught_rejection_fails_the_node_without_a_retry(lab, book):

@@ -406,12 +406,13 @@ class _OfNode(Event):
 
 @record
 class NodeReused(_OfNode):
-    """A node got a result without running: an earlier one of the same code and inputs."""
+    """A node got a result without running: an earlier one of the same code and inputs, unless it is `stale`."""
 
     made: Made
     why: str
     files: Files | None = None
     output: ValueRef | None = None
+    stale: str = ""
 
 
 # -- agents

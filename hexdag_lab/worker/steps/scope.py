@@ -249,7 +249,7 @@ class StepScope:
         poll = task.fence - task.first_fence if task.is_poll else 0
         checkpoint = "" if task.saved is None else task.saved.sha256
         restarts = (task.reruns, task.failures, attempt.case_retries, poll, checkpoint)
-        return ScopeDraws(attempt.seeds, (task.node, *restarts, *self.path))
+        return ScopeDraws(attempt.seeds, (task.node, *restarts, *self.path), pid=attempt.pid)
 
     @cached_property
     def stand_ins(self) -> stand_in_values.StandInUse:

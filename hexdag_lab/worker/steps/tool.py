@@ -30,7 +30,7 @@ from .planned_action import PlannedAction, plan_in_child
 from .scope import StepScope, current_scope
 from .stand_ins import GIVE_STAND_IN
 from .tool_objects import mark_object
-from .unused_results import is_result_unused
+from .unused_results import is_result_unused, is_unused_after_gather
 
 F = TypeVar("F")
 
@@ -183,16 +183,22 @@ async def call_async_tool(
         with reading(call):
             return await call.run()
     ending = await _invocation(call, scope, is_async=True).run()
+    if (rejection := _rejection_in(ending)) and await is_unused_after_gather(sys._getframe(1)):
+        raise CallRejected(f"{call.name}: {rejection}")
     return _result_for_caller(call, ending)
 
 
 def _result_for_caller(call: BoundCall, ending: ToolEnding) -> Any:
     """Raises `CallRejected` if the caller would go on as if a rejected call had run."""
-    # A tool may also return the rejection of one that it has called.
-    rejection = ending.value if isinstance(ending.value, Rejected) else ending.rejection
+    rejection = _rejection_in(ending)
     if rejection and is_result_unused(sys._getframe(1)):
         raise CallRejected(f"{call.name}: {rejection}")
     return ending.result()
+
+
+def _rejection_in(ending: ToolEnding) -> str:
+    # A tool may also return the rejection of one that it has called.
+    return ending.value if isinstance(ending.value, Rejected) else ending.rejection
 
 
 def _invocation(call: BoundCall, scope: StepScope, *, is_async: bool) -> Invocation:

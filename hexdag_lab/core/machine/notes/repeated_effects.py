@@ -47,4 +47,4 @@ def _leave_as_it_was(step: Step, node: str, restarts: NoteRestarts, answer: Ques
         skip_node(step, ms.Skipped(step.at, node, step.state.nodes[node].fence, 0.0, why))
     else:
         why = f"{answer.by} has kept its result from before the note"
-        step.emit(ev.NodeReused, node=node, version=step.state.version, made=restarts.result, why=why)
+        step.emit(ev.NodeReused, node=node, version=step.state.version, made=restarts.result, why=why, stale=why)

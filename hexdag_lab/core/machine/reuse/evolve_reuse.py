@@ -82,7 +82,7 @@ def results_missed(state: RunState, e: ev.ResultsMissed) -> RunState:
 def node_reused(state: RunState, e: ev.NodeReused) -> RunState:
     done = state.nodes[e.node]._replace(
         state=NodeState.SUCCEEDED, result=e.made.result, seconds=e.made.seconds, why="", failure=None, saved=None,
-        waits_for="", version=e.version, worker="", stale="", set_by="", preview=e.made.preview,
+        waits_for="", version=e.version, worker="", stale=e.stale, set_by="", preview=e.made.preview,
         reuse=Reuse(made=recipe_of(state, e.node), origin=e.why), files=e.files, changed_file="", output=e.output,
         items=state.nodes[e.node].items.uncounted(),
         code="",  # no attempt has made this result
