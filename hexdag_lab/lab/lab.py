@@ -525,6 +525,7 @@ class Lab:
             moved_nodes.follow_moved_nodes(connection, state, graph)
         if not is_new:
             self._open_queue(name, terms, options)
+            runs.hide_results(connection, name, () if dag is None else graph.nodes.values())
         if shipped_tests is not None:
             queue_checks.set_tests(connection, name, shipped_tests)
         queue = queue_api.Queue(connection, name)

@@ -670,7 +670,9 @@ class Run:
         # If a function was edited just before `lab.start(dag)`, `dag` is no version of the run. Accept it as a base.
         start_dag = self._connection.given.get(self.id)
         changeset = source_change.changeset_of(self.state, change, start_dag)
-        if changeset.empty:
+        hidden_specs = hiding.specs_hidden_by(self.state, changeset, name_of(by or self._connection.owner))
+        hide_results(self._connection, self.id, hidden_specs)
+        if changeset.empty and not hidden_specs:
             raise DagError("this change has no effect")
         shipped_change = self._connection.shipping.changeset(changeset)  # stores its code, for the workers
         if name_of(by or self._connection.owner) == self.state.owner:
@@ -1606,7 +1608,7 @@ class Run:
         state = replayed(events[:seq])
         for later in events[seq:]:
             state = pruning.results_pruned(state, later) if isinstance(later, ResultsPruned) else state
-        return self.in_state(state)
+        return self.in_state(hiding.with_later_hidings(state, self.state.hidings))
 
     def diff(self, old: int, new: int) -> dag_diff.Diff:
         """Return the differences between two versions of the graph.

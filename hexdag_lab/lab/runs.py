@@ -15,6 +15,7 @@ from hexdag_lab.core.base.wording import first_few
 from hexdag_lab.core.dag.answer_places import misplaced_node
 from hexdag_lab.core.dag.asked import own_inputs
 from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.code_change import same_node
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.notes import NodeNote
@@ -327,8 +328,15 @@ def hide_results(connection: Connection, run_id: str, specs: Iterable[NodeSpec])
     """Hide the results of the run's nodes that have `preview=False` in `specs`. That option alone makes no version."""
     dag = connection.feed(run_id).state.dag
     hidden_specs = (part for spec in specs if spec.hides_result for part in (spec, *spec.parts()))
-    if names := tuple(spec.name for spec in hidden_specs if spec.name in dag and not dag.nodes[spec.name].hides_result):
+    new_specs = [spec for spec in hidden_specs if spec.name in dag and not dag.nodes[spec.name].hides_result]
+    if not new_specs:
+        return
+    names = tuple(spec.name for spec in new_specs)
+    try:
         connection.command(run_id, ms.HideResults(time.time(), connection.owner.id, names))
+    except NotAllowed:  # whoever may only propose can still send the option along with new code
+        if any(same_node(dag.nodes[spec.name], spec) for spec in new_specs):
+            raise
 
 
 def continue_study(connection: Connection, study: str) -> None:

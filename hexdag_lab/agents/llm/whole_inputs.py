@@ -56,7 +56,7 @@ class WholeInputs:
         """Refuse tables that the reader has no room for. On a long text, the server decides."""
         windows = [context_window(each.url or each.host, each.name) for each in reader.endpoints]
         room = CHARACTERS_PER_TOKEN * max(reader.context_tokens, *windows)
-        if self._size() <= room or not any(map(_has_shape, self._values.values())):
+        if self._size() <= room or not any(map(_has_shape, leaves_of(self._values))):
             return
         needed = self._size() // CHARACTERS_PER_TOKEN + 1
         problem = f"the prompt has no room for {self._long_ones()}"

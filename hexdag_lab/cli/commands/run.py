@@ -29,6 +29,7 @@ from hexdag_lab.core.studies.terms import parent_of
 from hexdag_lab.lab import Lab, Run
 from hexdag_lab.lab.dry_runs import check_same_kind
 from hexdag_lab.lab.file_check import checked_state
+from hexdag_lab.lab.runs import hide_results
 from hexdag_lab.lab.inputs import check_input_names, missing_inputs, read_inputs
 from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.lab.results import listed
@@ -157,6 +158,7 @@ def _continued(lab: Lab, id_: str, dag: Dag, inputs: dict[str, Any], options: ar
     """An existing run. This process continues it if its own one has ended."""
     _check_kind(lab, id_, options)
     run = lab.attach(id_)
+    hide_results(connection_of(lab), run.id, dag.nodes.values())
     _warn_if_different(lab, run, dag, inputs, options.target)
     if options.retry and run.resting and run.status != "SUCCEEDED":
         run.retry()

@@ -285,7 +285,7 @@ def _take_seat(step: Step, m: ms.Join) -> None:
         holding.take_back_ahead(step, m.seat)
         step.take_back(queued_with_old_agent(step.state, m.seat.id), f"{m.seat.id} was added again")
         turns.ask_late_planner(step, m.seat)
-    if m.seat.holds and m.seat.hooks is not None:  # whoever adds a failed watcher again has probably mended it
+    if m.seat.holds:  # whoever adds a failed watcher again has probably mended it
         holding.ask_again(step, m.seat.id)
 
 

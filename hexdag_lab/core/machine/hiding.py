@@ -12,6 +12,7 @@ from hashlib import sha256
 
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.persistent.overlay import LayeredMap
+from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.proposals.proposal import Proposal
@@ -44,6 +45,15 @@ def nodes_of(proposal: Proposal) -> set[str]:
     return {*change.touches, *change.notes, *change.results, proposal.node or ""} - {""}
 
 
+def specs_hidden_by(state: RunState, change: Changeset, by: str) -> list[NodeSpec]:
+    """Return the nodes to which a person's change adds `preview=False`. An agent may not hide work from reviewers."""
+    base, seat = state.version_of(change.base), state.seats.get(by)
+    if base is None or change.target is None or seat is None or not seat.human:
+        return []
+    edits = ((old.spec, new.spec) for _, old, new in base.dag.entries.diff(change.target.entries) if old and new)
+    return [new for old, new in edits if new.hides_result and not old.hides_result]
+
+
 def results_hidden(state: RunState, event: ev.ResultsHidden) -> RunState:
     """Hide the results in all versions, since history shows those, and a revert brings them back."""
     names = event.nodes
@@ -57,12 +67,21 @@ def results_hidden(state: RunState, event: ev.ResultsHidden) -> RunState:
     )
     return state._replace(
         hidden=state.hidden.union(names),
+        hidings=state.hidings if event in state.hidings else (*state.hidings, event),
         versions=versions,
         dag=versions[-1].dag,
         nodes=_without_previews(state.nodes, names),
         gone=_without_previews(state.gone, names),
         trials=FrozenDict({id_: _hidden_trial(trial, names) for id_, trial in state.trials.items()}),
     )
+
+
+def with_later_hidings(state: RunState, hidings: Iterable[ev.ResultsHidden]) -> RunState:
+    """Return a past state without the previews that were hidden afterwards, so that no way leads back to them."""
+    for event in hidings:
+        if event.seq > state.seq and state.started:
+            state = results_hidden(state, event)
+    return state
 
 
 def follow_results(old_state: RunState, state: RunState) -> RunState:

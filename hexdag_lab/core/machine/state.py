@@ -39,6 +39,7 @@ from hexdag_lab.core.votes.policy import Both, Electorate, Policy, Verdict
 from hexdag_lab.core.votes.trust import Trust
 
 from .case_tests.state import PastCaseTests
+from .events import ResultsHidden
 from .model_calls.ledger import CallLedger
 from .proposals.tool_ledger import ToolLedger
 from .queues.state import QueueState
@@ -239,6 +240,7 @@ class RunState(NamedTuple):
 
     #: the nodes whose results were hidden after their code was stored, until they get other code
     hidden: frozenset[str] = frozenset()
+    hidings: tuple[ResultsHidden, ...] = ()  #: they also apply to views of the past
 
     # -- Goals and dry runs
     discussion: Discussion = Discussion()  #: the run's goal, and what agents were asked and have answered
@@ -345,6 +347,8 @@ class RunState(NamedTuple):
     def nodes_held_by(self, hold: AgentHold) -> list[str]:
         """The nodes that a hold covers, and that have yet to run. Clean-up is left out: it must not wait for days."""
         names = self.dag.below(hold.node) if hold.node in self.dag else frozenset()
+        if not hold.node:  # the whole graph waits for a first plan
+            names = frozenset(self.dag.entries)
         return [name for name in names if self.nodes[name].state not in SETTLED and name not in self.cleanups]
 
     def hides_result(self, name: str) -> bool:

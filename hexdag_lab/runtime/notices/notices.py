@@ -395,7 +395,7 @@ def _question(told: NoticeKind, state: RunState, question: Question, seat: Seat)
         "options": [str(option) for option in question.ask.options], "opened_at": question.at,
         "deadline": question.due, "otherwise": question.ask.default,
     }  # fmt: skip
-    is_hidden = is_private(state, question.node)
+    is_hidden = not question.ask.watcher and is_private(state, question.node)  # the lab's own text has only names
     if is_hidden:
         body |= {"summary": f"a question that is {NOT_SHOWN}", "options": [], "otherwise": None}
     if question.ask.item is None:

@@ -31,6 +31,7 @@ class QuestionCard(NamedTuple):
     default   what counts at the `deadline`, in unix seconds; None: it waits
     seen      the number of the question, which goes along with an answer
     item      in a map, the one that asks;  result_with  the option that can take the result of an action, if any
+    asker     its node, "item 17 of solve", or "the lab"
     """
 
     id: str
@@ -48,11 +49,7 @@ class QuestionCard(NamedTuple):
     item: str = ""
     result_with: str = ""
     noun: str = "item"
-
-    @property
-    def asker(self) -> str:
-        """Its node, or "item 17 of solve"."""
-        return f"{self.noun} {self.item} of {self.node}" if self.item else self.node
+    asker: str = ""
 
     def countdown(self, now: float) -> str:
         """What counts at the deadline, and when: "no" counts in 2 min; empty without a deadline."""
@@ -75,7 +72,15 @@ def question_card(state: RunState, question: Question, viewer: str = "", read: R
         json.dumps(_example(json.loads(ask.form)), ensure_ascii=False) if ask.form else "",
         to, viewer in to, tuple(notes), wording.clean(ask.default or "", 80), question.due, question.number,
         item_name(ask.item), WAS_DONE if ask.takes_result else "", item_noun(state, question.node),
+        _asker(state, question),
     )  # fmt: skip
+
+
+def _asker(state: RunState, question: Question) -> str:
+    if question.ask.watcher:
+        return "the lab"
+    item = item_name(question.ask.item)
+    return f"{item_noun(state, question.node)} {item} of {question.node}" if item else question.node
 
 
 def asked(state: RunState, viewer: str = "") -> list[dict[str, Any]]:

@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from hexdag_lab.core.machine.events import AnyEvent
 from hexdag_lab.core.machine.evolve import replayed
+from hexdag_lab.core.machine.hiding import with_later_hidings
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.runtime.journal.event_pages import RECENT
 from hexdag_lab.runtime.publish.feed import Feed
@@ -59,7 +60,7 @@ class Replay:
     def at(self, seq: int) -> Moment:
         """The state after event `seq`, counted from 1; if there are fewer events, the state after the last one."""
         events = self._run.events[: max(1, seq)]
-        state = self._state(events)
+        state = with_later_hidings(self._state(events), self._run.state.hidings)
         lines = [line for line in self._run.log.lines() if line.at <= state.at]
         return Moment(state, events, lines, False, state.at)
 

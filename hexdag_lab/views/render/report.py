@@ -236,9 +236,7 @@ def _frames(
             cards.changes[event.proposal.id] = None
         if not state.started or (number % step and number < len(events)):
             continue
-        for later in hidings:  # the slider must not lead back to a result that was hidden afterwards
-            if later.seq > event.seq:
-                state = hiding.results_hidden(state, later)
+        state = hiding.with_later_hidings(state, hidings)
         messages = stream.update(state) if frames else stream.hello(state)
         head = models.header(state)._asdict() | {"word": run_panel.WORDS[state.status]}
         if state.queue is not None:

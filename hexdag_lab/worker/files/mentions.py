@@ -40,8 +40,9 @@ _CHANGES_ROWS = re.compile(r"\s*(insert|update|delete|create|drop|alter|replace)
 _KNOWN_PACKAGES = {"matplotlib", "numpy", "pandas", "polars", "scipy", "seaborn", "sklearn", "statsmodels"}
 _KNOWN_PACKAGES |= sys.stdlib_module_names - {"concurrent", "ctypes", "importlib", "multiprocessing", "subprocess"}
 _NATIVE_READER = re.compile(r"(read|scan)_.*|sql|execute|collect|to_table|HDFStore|system|popen")
-_READS_ENVIRONMENT = re.compile("^(environ|getenv)$", re.MULTILINE)
+_READS_ENVIRONMENT = re.compile("^(environ|getenv|expandvars)$", re.MULTILINE)
 _VARIABLE = re.compile(r"[A-Za-z_]\w{0,99}", re.ASCII)
+_EXPANDED_VARIABLE = re.compile(rf"\$\{{?({_VARIABLE.pattern})", re.ASCII)  #: as in "$DATA/a.csv"
 _TOKEN = re.compile(r"""'([^'\n]+)'|"([^"\n]+)"|([^\s'"<>|;=(),]+)""")
 
 
@@ -153,7 +154,9 @@ def _of_code(fn: Any) -> Mentions:
 
 
 def _variables_among(values: Iterable[Any]) -> frozenset[str]:
-    return frozenset(value for value in values if type(value) is str and _VARIABLE.fullmatch(value))
+    texts = [value for value in values if type(value) is str]
+    expanded_names = (name for text in texts for name in _EXPANDED_VARIABLE.findall(text))
+    return frozenset(filter(_VARIABLE.fullmatch, texts)).union(expanded_names)
 
 
 def _is_searched(value: Any) -> bool:

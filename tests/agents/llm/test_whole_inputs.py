@@ -241,8 +241,8 @@ def test_reads_takes_only_names(reads):
 
 
 @NEEDS_MODELS
-@pytest.mark.parametrize("rows", [200_000, 10**8])
-def test_a_table_that_does_not_fit_fails_its_node_and_no_model_sees_a_part(room: Room, serve: Serve, rows):
+@pytest.mark.parametrize(("rows", "in_list"), [(200_000, False), (200_000, True), (10**8, False)])
+def test_a_table_that_does_not_fit_fails_its_node_and_no_model_sees_a_part(room: Room, serve: Serve, rows, in_list):
     class Table:
         shape = (rows,)
 
@@ -251,7 +251,7 @@ def test_a_table_that_does_not_fit_fails_its_node_and_no_model_sees_a_part(room:
 
     endpoint = serve("9000")
     room.lab.add_agent(lawyer(endpoint.url))
-    dag = hx.Dag.of(hx.NodeSpec("contract", lambda: Table()), CASE.nodes["penalty"])
+    dag = hx.Dag.of(hx.NodeSpec("contract", lambda: [Table()] if in_list else Table()), CASE.nodes["penalty"])
     with pytest.raises(hx.RunFailed, match=r"contract .*python=True"):
         room.lab.start(dag).wait(60)
     assert not endpoint.asked

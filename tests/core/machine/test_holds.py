@@ -11,12 +11,13 @@ from hexdag_lab.core.base.errors import NotAllowed
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.explain.why import why
-from hexdag_lab.core.votes.agent import Role, Seat
+from hexdag_lab.core.votes.agent import FIRST_PLAN, Role, Seat
 from hexdag_lab.core.votes.ballot import Choice
 from hexdag_lab.core.votes.policies.people import OwnerDecides
 from hexdag_lab.core.votes.policies.presets import committee, solo
 from hexdag_lab.core.votes.policy import Deadline
 from hexdag_lab.lab.waiting import people_only
+from hexdag_lab.views.model.questions import question_card
 from hexdag_lab.views.model.run_panel import header
 from tests.core.machine.diary import Diary, graph, seats, spec
 
@@ -196,6 +197,7 @@ def test_if_the_agent_fails_the_nodes_wait_until_the_owner_lets_them_go_on(failu
     lab.tick(3600)
     assert "report#1" not in lab.in_pool()
     assert question_of(lab).id in why(lab.state, "report")
+    assert question_card(lab.state, question_of(lab)).asker == "the lab"
     assert isinstance(answers(lab, "go on", by="scout"), NotAllowed)
     answers(lab, "go on")
     assert "report#1" in lab.in_pool()
@@ -255,6 +257,66 @@ def test_nobody_is_asked_about_a_failed_hold_that_covers_no_node():
 
 
 ADA = Seat("ada", human=True)
+PLANNER = Seat("scout", Role.EXECUTOR, replies="here", plans=True, holds=(FIRST_PLAN,))
+
+
+def planning(*others: Seat) -> Diary:
+    lab = Diary("report", policy=solo(), goal="find out")
+    lab.start(slots=4, seats=(ADA, PLANNER, *others))
+    return lab
+
+
+def revising() -> Diary:
+    lab = held("research > report", replace(SCOUT, replies="here"), policy=solo(), seats=(ADA,))
+    proposes(lab, cause="research")
+    returns(lab)
+    lab.vote("p", "ada", Choice.REQUEST_CHANGES, reason="dig deeper")
+    return lab
+
+
+def turn_of(lab: Diary, agent: str = "scout") -> int:
+    return next(turn.id for turn in lab.state.discussion.open if turn.agent == agent)
+
+
+def fails_turn(lab: Diary) -> None:
+    lab.send(ms.Replied(lab.now, "scout", turn_of(lab), failure="HTTP 503"))
+
+
+@pytest.mark.parametrize("waiting", [planning, revising])
+def test_after_a_failed_plan_or_revision_the_owner_decides(waiting):
+    lab = waiting()
+    for option in ("ask again", "go on"):
+        fails_turn(lab)
+        assert (lab.in_pool(), question_of(lab).ask.error) == ([], "HTTP 503")
+        answers(lab, option)
+        assert not any(lab.state.open_questions())
+    assert lab.in_pool() == ["report#1"]
+
+
+@pytest.mark.parametrize("waiting", [planning, revising])
+@pytest.mark.parametrize("way", ["the owner's answer", "a message", "adding it again"])
+def test_the_nodes_wait_for_a_plan_or_revision_that_is_tried_again(waiting, way):
+    lab = waiting()
+    fails_turn(lab)
+    if way == "a message":
+        lab.send(ms.TellAgent(lab.now, "ada", "scout", "try again"))
+    elif way == "adding it again":
+        lab.send(ms.Join(lab.now, lab.state.seats["scout"]))
+    else:
+        answers(lab, "ask again")
+    (turn,) = lab.state.discussion.open
+    lab.propose("q", lab.change().add_node(spec("look")), "scout", turn=turn.id, in_reply_to=turn.proposal)
+    assert (lab.in_pool(), list(lab.state.open_questions())) == ([], [])
+    lab.vote("q", "ada", True)
+    assert "report#1" in lab.in_pool()
+
+
+def test_the_plan_of_another_planner_makes_up_for_a_failed_one():
+    lab = planning(replace(PLANNER, id="hal"))
+    fails_turn(lab)
+    lab.propose("q", lab.change().add_node(spec("look")), "hal", turn=turn_of(lab, "hal"))
+    lab.vote("q", "ada", True)
+    assert (lab.in_pool(), list(lab.state.open_questions())) == (["look#1", "report#1"], [])
 
 
 @pytest.mark.parametrize(

@@ -22,6 +22,14 @@ def test_a_changed_variable_makes_the_result_stale(notebook, monkeypatch, name, 
     assert notebook.get("sales.result(20)") == ("asia" if is_stale else before)
 
 
+def test_a_variable_in_an_expanded_path_counts(notebook, monkeypatch):
+    monkeypatch.setenv("SHOP_DATA", "old")
+    node = "@hx.node\ndef place():\n    return os.path.expandvars('${SHOP_DATA}/sales')"
+    notebook.open().cells("import os", node, "run.wait(20)")
+    monkeypatch.setenv("SHOP_DATA", "new")
+    assert notebook.get("place.result(20)") == "new/sales"
+
+
 def test_a_variable_that_the_node_sets_itself_is_no_input(notebook, monkeypatch):
     monkeypatch.setenv("SHOP_MODE", "loud")
     notebook.open().cells("import os", "@hx.node\ndef quiet():\n    os.environ['SHOP_MODE'] = 'quiet'", "run.wait(20)")

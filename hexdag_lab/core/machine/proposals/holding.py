@@ -16,12 +16,14 @@ from hexdag_lab.core.base.secrets import masked_text
 from hexdag_lab.core.base.wording import listed, shortened, span
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.discussion.turns import why_settled
 from hexdag_lab.core.machine.execution.holds import holders, holds_after, may_hold_below
 from hexdag_lab.core.machine.execution.run_control import end_run
 from hexdag_lab.core.machine.questions.questions import open_question
 from hexdag_lab.core.machine.queues.table import is_source, is_stage
 from hexdag_lab.core.machine.state import AgentHold, RunState
 from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.proposals.turn import AgentTurn
 from hexdag_lab.core.runs.question import Ask
 from hexdag_lab.core.runs.run import SETTLED, RunStatus
 from hexdag_lab.core.votes.agent import ANSWER_SECONDS, FIRST_PLAN, Seat
@@ -90,6 +92,8 @@ def _is_awaited_answer(state: RunState, hold: AgentHold, message: ms.Propose) ->
     """Return whether a proposal is what a hold waits for: its agent's first plan, or its reaction to an event."""
     if message.by != hold.agent:
         return False
+    if message.turn and hold.question and _failed_turn(state, hold):  # a person has told it to try again
+        return True
     if not hold.node:  # the hold is for a first plan, and `hold.event` is the turn that asked for that plan
         return message.turn == hold.event
     # It is no reaction if it answers a turn instead, or if the agent's `on_event` has already returned.
@@ -99,7 +103,7 @@ def _is_awaited_answer(state: RunState, hold: AgentHold, message: ms.Propose) ->
 
 
 def end_holds(step: Step) -> None:
-    """End the holds that have nothing left to wait for, and ask the owner about those whose agents are not called."""
+    """End the holds that have nothing left to wait for, and ask the owner about those whose agents cannot answer."""
     for hold in step.state.holds:
         if why := _why_over(step.state, hold):
             step.emit(ev.HoldEnded, why=why, **_about(step.state, hold))
@@ -107,8 +111,33 @@ def end_holds(step: Step) -> None:
     for hold in state.holds:
         if _has_lost_question(state, hold):
             _fail(step, hold.agent, "it has failed", partial(_has_lost_question, state))
+        elif not hold.question and (turn := _failed_turn(state, hold)):
+            _fail(step, hold.agent, turn.why, partial(_awaited_turn, state, turn))
         elif hold.node and hold.agent not in state.hooks:
             _fail(step, hold.agent, state.suspended.get(hold.agent, "it is no longer called"), _is_awaited)
+
+
+def _failed_turn(state: RunState, hold: AgentHold) -> AgentTurn | None:
+    """Return the turn for the first plan or the revision that a hold needs, if the agent has failed in that turn."""
+    if state.is_under_review(hold) or not (hold.node or _lacks_first_plan(state)):
+        return None
+    if not hold.proposals:
+        turns = [turn for turn in state.discussion.turns if not hold.node and turn.id == hold.event]
+    elif why_settled(state.proposals[hold.proposals[-1]]):
+        return None
+    else:
+        turns = state.discussion.revisions_of(hold.proposals[-1])
+    return turns[-1] if turns and turns[-1].state == "failed" else None
+
+
+def _lacks_first_plan(state: RunState) -> bool:
+    """Planners' first plans are alternatives, so one that is applied makes up for another planner's failure."""
+    plans = (turn.proposed for turn in state.discussion.turns if turn.occasion == "plan" and turn.proposed)
+    return not any(map(state.has_prevailed, plans))
+
+
+def _awaited_turn(state: RunState, turn: AgentTurn, hold: AgentHold) -> bool:
+    return not hold.question and _failed_turn(state, hold) == turn
 
 
 def _has_lost_question(state: RunState, hold: AgentHold) -> bool:
@@ -149,11 +178,13 @@ def _fail(step: Step, agent: str, why: str, has_failed: Callable[[AgentHold], bo
     if not failed_holds:
         return
     first = failed_holds[0]
-    id_ = f"{state.run}/{first.node}.{agent}-{first.event}"
+    node = first.node or min(_waiting_nodes(state, first))  # screens show each question at a node
+    turn = _failed_turn(state, first)
+    id_ = f"{state.run}/{node}.{agent}-{turn.id if turn else first.event}"
     text = _question_text(state, failed_holds)
     error = safe_line(shortened(masked_text(why), MAX_ERROR))
     ask = Ask(text, (ASK_AGAIN, GO_ON, CANCEL), to=(state.owner,), watcher=agent, error=error)
-    open_question(step, first.node, id_, ask)
+    open_question(step, node, id_, ask)
     for hold in failed_holds:
         step.emit(ev.HoldFailed, question=id_, **_about(state, hold))
 
@@ -161,6 +192,10 @@ def _fail(step: Step, agent: str, why: str, has_failed: Callable[[AgentHold], bo
 def _question_text(state: RunState, holds: list[AgentHold]) -> str:
     watched_nodes = listed(sorted({hold.node for hold in holds}), most=MAX_NAMED)
     waiting_nodes = listed(sorted({name for hold in holds for name in _waiting_nodes(state, hold)}), most=MAX_NAMED)
+    if not holds[0].node:
+        return f"{holds[0].agent} could not make a plan. Should {waiting_nodes} run without one?"
+    if holds[0].proposals:
+        return f"{holds[0].agent} could not revise {holds[0].proposals[-1]}. Should {waiting_nodes} go on without it?"
     return f"{holds[0].agent} could not check {watched_nodes}. Should {waiting_nodes} go on unchecked?"
 
 
@@ -185,12 +220,27 @@ def follow_answer(step: Step, id_: str) -> None:
 
 
 def ask_again(step: Step, agent: str) -> None:
-    """Show an agent again each event at which it has failed, and for which nodes still wait."""
-    failed_holds = [hold for hold in step.state.holds if hold.agent == agent and hold.question]
-    if failed_holds and agent not in step.state.hooks:  # it is suspended, and would not be called
-        step.emit(ev.SeatTaken, seat=step.state.seats[agent])
+    """Give an agent each event or turn again at which it has failed, and for which nodes still wait."""
+    state, seat = step.state, step.state.seats[agent]
+    failed_holds = [hold for hold in state.holds if hold.agent == agent and hold.question]
+    if failed_holds and seat.hooks is not None and agent not in state.hooks:  # it is suspended, and would not be called
+        step.emit(ev.SeatTaken, seat=seat)
     for hold in failed_holds:
-        step.emit(ev.HoldRenewed, **_about(step.state, hold))
+        if turn := _failed_turn(state, hold):
+            _repeat_turn(step, hold, turn)
+        elif seat.hooks is not None:
+            step.emit(ev.HoldRenewed, **_about(step.state, hold))
+
+
+def _repeat_turn(step: Step, hold: AgentHold, turn: AgentTurn) -> None:
+    if not step.state.is_under_review(hold):  # holds may share a proposal, and so its revision
+        step.emit(ev.TurnBegan, agent=turn.agent, occasion=turn.occasion, replaces=turn.proposal, text=turn.text)
+    about = _about(step.state, hold)
+    if turn.proposal:
+        step.emit(ev.HoldAnswered, proposal=turn.proposal, **about)
+    else:  # the hold for a first plan is known by its turn
+        step.emit(ev.HoldBegan, **about | {"event": step.state.seq}, seconds=hold.seconds)
+        step.emit(ev.HoldEnded, why="it is asked again", **about)
 
 
 def time_holds(step: Step, message: ms.AgentQueued) -> None:
@@ -230,6 +280,8 @@ def _why_over(state: RunState, hold: AgentHold) -> str:
         return ""
     if hold.question:
         return _why_needless(state, hold)
+    if _failed_turn(state, hold):
+        return ""
     is_called = hold.agent in state.hooks or not hold.node
     if is_called and not state.has_seen(hold):
         return ""
@@ -245,6 +297,8 @@ def _why_needless(state: RunState, hold: AgentHold) -> str:
     """Why the owner need no longer decide on a failed hold; empty while they do."""
     if not _waiting_nodes(state, hold):
         return "none is left to run"
+    if not hold.node and not _lacks_first_plan(state):
+        return "another plan was chosen"
     own_holds = (other for other in state.holds if (other.agent, other.node) == (hold.agent, hold.node))
     if any(other.event > hold.event for other in own_holds):
         return f"it gets newer news of {hold.node}"

@@ -18,8 +18,7 @@ export type Asked = Doubt & {
   example: string;
   deadline: number | null;
   default: string;
-  item: string;
-  noun: string;
+  asker: string;
   at: number;
 };
 type Fields = Record<string, unknown>;
@@ -59,10 +58,10 @@ function PlainQuestion({ asked, acts }: { asked: Asked; acts: Acts }) {
   const { said, busy, send } = useDecision(acts);
   const answer = (value: string) => send({ act: "answer", question: asked.id, value, seen: asked.seen });
   const isShort = asked.text.length <= MAX_HEADING;
-  const asker = asked.item ? `${asked.noun} ${asked.item} of ${asked.node}` : asked.node;
+  const { asker } = asked;
   return (
     <article class="hx-part card question" data-question={asked.id} tabIndex={-1} aria-label={`Question of ${asker}`}>
-      <h3>{isShort ? asked.text : `A question from ${asked.node}`}</h3>
+      <h3>{isShort ? asked.text : `A question from ${asker}`}</h3>
       {!isShort && <p>{asked.text}</p>}
       <p class="dim">
         {asker} in {asked.run_label} asks {asked.to.join(", ") || "nobody in this run"} · <Age at={asked.at} />

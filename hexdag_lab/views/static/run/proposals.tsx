@@ -49,12 +49,11 @@ function rankOf(card: CardData): number {
 
 function ofQuestions(all: [Asked, ...Asked[]]): Decision {
   const [asked, ...others] = all;
-  const asker = asked.item ? `${asked.noun} ${asked.item} of ${asked.node}` : asked.node;
   const needs = asked.barred ? asked.to.join(" or ") : "you";
   return {
     key: asked.card,
     line: (
-      <Line title={asked.calls.length ? doubtHeading(all) : asked.text} about={`${asker} asks`}>
+      <Line title={asked.calls.length ? doubtHeading(all) : asked.text} about={`${asked.asker} asks`}>
         {needs && ["needs ", <b>{needs}</b>]}
       </Line>
     ),

@@ -327,6 +327,7 @@ class _Project:
 
         params = self._masked_params(entry)
         options = {name: self._seen_from_top(module, expression) for name, expression in source.options}
+        options |= _hiding_option(entry.spec)
         return node_call(
             entry.spec,
             function=self._seen_from_top(module, source.call),
@@ -345,7 +346,7 @@ class _Project:
         if spec.name != task_name(title):
             arguments.append(f"name={quoted(spec.name)}")
         implied = (f"agent={quoted(spec.agent or '')}", f"version={quoted(VERSION)}")
-        arguments += [option for option in node_options(spec, {}, writer, 1) if option not in implied]
+        arguments += [option for option in node_options(spec, _hiding_option(spec), writer, 1) if option not in implied]
         if entry.wires:
             arguments.append(f"deps={writer.write([wire.up for wire in entry.wires], 2)}")
         return bracketed("hx.task(", arguments, ")", depth=1)
@@ -482,3 +483,8 @@ def _renamed(part: Definition, new_names: Mapping[str, str]) -> Definition:
         case (from_module, member) if from_module in new_names:
             return import_of(module, part.name, (new_names[from_module], member))
     return part._replace(module=module)
+
+
+def _hiding_option(spec: NodeSpec) -> dict[str, str]:
+    """No digest covers `preview=False`, but exported code that lacked it would show the result."""
+    return {"preview": "False"} if spec.hides_result else {}
