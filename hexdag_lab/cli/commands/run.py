@@ -29,11 +29,11 @@ from hexdag_lab.core.studies.terms import parent_of
 from hexdag_lab.lab import Lab, Run
 from hexdag_lab.lab.dry_runs import check_same_kind
 from hexdag_lab.lab.file_check import checked_state
-from hexdag_lab.lab.runs import hide_results
 from hexdag_lab.lab.inputs import check_input_names, missing_inputs, read_inputs
 from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.lab.results import listed
 from hexdag_lab.lab.run_index import GOING_ON
+from hexdag_lab.lab.runs import hide_results
 from hexdag_lab.runtime.stores import where
 from hexdag_lab.serialization import values
 from hexdag_lab.worker.steps.dry_guards import loading_for
