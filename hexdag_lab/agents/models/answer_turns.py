@@ -27,12 +27,18 @@ class AnswerTurn(NamedTuple):
     answer: int = 1  #: the number of the answer that is voted on
     turn: int = 1  #: the number of the request in its conversation
     follows_words: bool = False  #: the task has an answer without code already. This is no part of the key
+    checks_rules: bool = False  #: the agent is asked if its answer still fits, since its rules have changed
+    #: the number of the reply whose words the lab has objected to, in a turn that a recording may lack; 0 if none
+    corrected_reply: int = 0
 
     @property
     def key(self) -> str:
         """The text under which it is recorded. It has no secret."""
         fields = self._asdict()
         del fields["follows_words"]
+        for name in ("checks_rules", "corrected_reply"):
+            if not fields[name]:
+                del fields[name]
         fields["question"] = masked_words(self.question)
         fields["inputs"] = sorted(self.inputs)
         fields["notes"] = [masked_words(note) for note in self.notes]
@@ -53,7 +59,7 @@ class AnswerTurn(NamedTuple):
         """Whether release 0.11 has recorded it with this prompt."""
         if self.purpose == "vote":
             return _OLD_VOTE in prompt and self._is_in_old_vote(prompt)
-        return _OLD_TASK in prompt and self._is_in_old_task(prompt)
+        return _OLD_TASK in prompt and not self.checks_rules and self._is_in_old_task(prompt)
 
     def _is_in_old_task(self, prompt: str) -> bool:
         start, is_turn, later_messages = prompt.partition(f"\nturn {self.turn} after calls ")

@@ -233,7 +233,8 @@ def _question_key(question: ModelQuestion, endpoint: Endpoint, messages: list[Mo
     if question.purpose == "propose":
         schema["properties"].pop("title", None)  # it is optional, and the keys of earlier releases lack it
     form = sha256(dumps(schema, sort_keys=True).encode()).hexdigest()
-    lines = [f"model {endpoint.name}", f"form {form}", question.instructions, question.matter or question.prompt]
+    lines = [f"model {endpoint.name}", f"form {form}", question.recorded_instructions]
+    lines.append(question.matter or question.prompt)
     for message in messages[1:]:
         for part in message.parts:
             said = getattr(part, "content", None) or getattr(part, "args", None) or ""
@@ -256,7 +257,7 @@ def turn_key(question: ModelQuestion, messages: list[ModelMessage]) -> TapeQuest
     answers = [message for message in messages if isinstance(message, ModelResponse)]
     calls = dumps([(call.tool_name, call.args) for answer in answers for call in answer.tool_calls], sort_keys=True)
     turn = f"turn {len(answers) + 1} after calls {sha256(calls.encode()).hexdigest()}"
-    text = "\n".join([question.instructions, question.matter or question.prompt, turn])
+    text = "\n".join([question.recorded_instructions, question.matter or question.prompt, turn])
     return TapeQuestion(text, _answer_turn(question, messages))
 
 

@@ -260,11 +260,9 @@ class Mind:
         return self.settings
 
     def with_instructions(self, question: ModelQuestion) -> ModelQuestion:
-        """Return a question with the user's `instructions` after the lab's own."""
-        if not self.instructions:
-            return question
-        own_words = f"Instructions from the people you work for:\n{self.instructions}"
-        return replace(question, instructions=f"{question.instructions}\n\n{own_words}")
+        """Return a question with the user's `instructions` after the lab's own, and then the team's rules."""
+        own_words = f"\n\nInstructions from the people you work for:\n{self.instructions}" if self.instructions else ""
+        return replace(question, instructions=question.instructions + own_words + question.rules_text)
 
 
 @dataclass(frozen=True)
@@ -279,6 +277,7 @@ class ModelQuestion:
     pictures      those whose ids are in the prompt of a node
     answer_turn   for an answer with code, or a vote on one: returns what finds its first request in a recording
     old_tools     the present name of each tool that a model may call by an earlier one
+    rules         the team's rules, which `Mind.with_instructions` adds
     """
 
     purpose: str
@@ -295,6 +294,17 @@ class ModelQuestion:
     pictures: tuple[ShownPicture, ...] = ()
     answer_turn: Callable[[], AnswerTurn] | None = None
     old_tools: Mapping[str, str] = field(default_factory=dict)
+    rules: str = ""
+
+    @property
+    def rules_text(self) -> str:
+        rules = self.rules.strip()
+        return f"\n\nRules from the people you work for:\n{rules}" if rules else ""
+
+    @property
+    def recorded_instructions(self) -> str:
+        """The instructions in a recording. They lack the rules, or each decision would break all recordings."""
+        return self.instructions.removesuffix(self.rules_text)
 
     @property
     def text(self) -> str:

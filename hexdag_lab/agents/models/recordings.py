@@ -116,6 +116,11 @@ class Tape:
         has_turn = any(row.turn == turn.key for row in rows)
         return not rows or (has_old_rows and not has_turn)
 
+    def has_conversation(self, turn: AnswerTurn) -> bool:
+        """Whether it has this turn under any number."""
+        keys = {row.turn for row in self._rows() if row.turn}
+        return any(turn._replace(turn=json.loads(key)["turn"]).key == key for key in keys)
+
     def _rows(self) -> list[_TapeRow]:
         try:
             lines = re.split(r"\r\n?|\n", read_text(self.path))  # `splitlines` also splits inside an answer, at U+2028

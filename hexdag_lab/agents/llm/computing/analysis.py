@@ -173,7 +173,8 @@ class Analysis:
         if (name := python_name(self._ctx.node)) in self._inputs:
             parts.append(prompts.HIDES_INPUT.format(name=name))
         text = "\n\n".join(filter(None, parts))
-        return f"{text}\n{prompts.date_text(self._computation.asked_at)}\n{prompts.libraries_text()}"
+        date = prompts.date_text(self._computation.asked_at)
+        return "\n".join([text, prompts.ASSUMPTIONS, date, prompts.libraries_text()])
 
     # -- the model's replies
 

@@ -25,6 +25,11 @@ HOW_TO_ANSWER = """Call run_python to define:
 {first_line}
 Return {returns}. It will run on new data, so write no finding into it.
 Then reply in a few words that stand alone, with numbers only from its value."""
+# Asked what "could change the result", models pad the list with doubts that change nothing.
+ASSUMPTIONS = """Never ask back. Where a careful colleague could read the question otherwise, add a parameter like
+week: Annotated[Literal["from Monday", "from Sunday"], "When does a week begin?"] = "from Monday"
+with your reading as the default. Up to 4, the weightiest first, with 2 to 4 working options each.
+Add none for what the question, a note or the data settles."""
 ANY_RESULT = "a number, plain table, Matplotlib figure or dict"
 HIDES_INPUT = "Do not call {name} yourself: its definition hides the input of that name."
 NOTE_IS_REMOVED = """That answer follows a note which has been taken back. Answer anew, and keep only

@@ -139,7 +139,7 @@ def test_the_prompts_are_short_and_do_not_grow_with_the_rows():
 
     small, large = benchmark.make_sales(1000), benchmark.make_sales(300_000)
     tokens = benchmark.total_tokens(benchmark.with_lab, small)
-    assert tokens <= 1.5 * benchmark.total_tokens(benchmark.with_pydantic_ai, small)
+    assert tokens <= 1.75 * benchmark.total_tokens(benchmark.with_pydantic_ai, small)
     assert benchmark.total_tokens(benchmark.with_lab, large) <= 1.05 * tokens
 
 

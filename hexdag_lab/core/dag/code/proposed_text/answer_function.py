@@ -25,7 +25,12 @@ from .parsing import TextParam, parameters_of
 #: calls that configure a library, such as `np.random.seed(0)` and `plt.style.use("ggplot")`
 _SETTING = re.compile(r"seed|use|rc|set|set_\w+|filterwarnings|simplefilter")
 #: what each try starts with, by the name that it binds
-_USUAL_IMPORTS = {"np": "import numpy as np", "pd": "import pandas as pd", "plt": "import matplotlib.pyplot as plt"}
+_USUAL_IMPORTS = {
+    **dict.fromkeys(["Annotated", "Literal"], "from typing import Annotated, Literal"),
+    "np": "import numpy as np",
+    "pd": "import pandas as pd",
+    "plt": "import matplotlib.pyplot as plt",
+}
 
 
 def python_name(name: str) -> str:
@@ -51,7 +56,8 @@ def python_names(names: Collection[str]) -> dict[str, str]:
 def usual_imports(code: str, inputs: Collection[str]) -> str:
     """Return the imports that a try starts with. They take time, so those that its text does not name are left out."""
     names = set(re.findall(r"\w+", code)).difference(inputs)
-    return "".join(f"{line}\n" for name, line in _USUAL_IMPORTS.items() if name in names)
+    lines = (f"{line}\n" for name, line in _USUAL_IMPORTS.items() if name in names)
+    return "".join(dict.fromkeys(lines))
 
 
 def names_defined_in(code: str) -> set[str]:
