@@ -104,6 +104,15 @@ class CodeAnswer:
     columns: FrozenDict[str] = field(default=FrozenDict(), kw_only=True)
     #: that of the output with the figures that its function has drawn for the words; empty if it has drawn none
     figures_digest: str = field(default="", kw_only=True)
+    #: the run's decision on each of its assumptions that has one. The option in force is the default in `source`
+    decided: FrozenDict[str] = field(default=FrozenDict(), kw_only=True)
+    own: tuple[str, ...] = field(default=(), kw_only=True)  #: the assumptions that were decided for it alone
+    #: the options with which the words were written and voted on, where a decision has set others since
+    worded_options: FrozenDict[str] = field(default=FrozenDict(), kw_only=True)
+    #: the decided assumptions that the node's earlier answer had, and this one lacks
+    dropped: tuple[str, ...] = field(default=(), kw_only=True)
+    #: the numbers of its words that were not found in the result; None if nobody has looked them up
+    unsupported: tuple[str, ...] | None = field(default=None, kw_only=True)
 
     def is_for(self, question: str, notes: Iterable[str]) -> bool:
         """Whether it answers the question with this digest, and follows these notes."""
@@ -128,7 +137,9 @@ class CodeAnswer:
         """The canonical bytes that the digest of its node covers."""
         code = (self.source, self.sandbox, self.question, self.notes)
         explanation = (self.words, self.source_digest, self.result_digest, self.inputs)
-        return canonical(("answer", code, explanation))
+        decisions = (self.decided, self.own, self.worded_options)
+        # Without decisions, it keeps the digest that earlier releases have stored.
+        return canonical(("answer", code, explanation, *(decisions if any(decisions) else ())))
 
 
 def text_digest(text: str) -> str:

@@ -2,9 +2,22 @@
 
 from __future__ import annotations
 
+from dataclasses import field
+
 from hexdag_lab.core.base.codec import record
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.base.frozen import FrozenDict
+
+
+@record
+class OptionChoice:
+    """A person's decision on an assumption."""
+
+    name: str
+    question: str  #: empty with `only`, since those answers may ask different ones
+    #: None makes the answers in `only` follow the run's decision again. Without `only`, it takes that decision back
+    option: str | None
+    only: tuple[str, ...] = ()  #: the answers that get it as their own; empty in a decision for all
 
 
 @record
@@ -18,6 +31,7 @@ class Intent:
         interrupts_targets: Whether that also holds for a node that runs for the first time.
         is_revert: Whether it goes back to an earlier version. A merge with another change would not be that version.
         reruns_below: Whether the nodes below those that it reruns, or gives a result, run again too.
+        choice: The decision on an assumption that it carries out. It then also reaches answers that come meanwhile.
     """
 
     generated: FrozenDict[str] = FrozenDict()
@@ -26,6 +40,7 @@ class Intent:
     interrupts_targets: bool = False
     is_revert: bool = False
     reruns_below: bool = False
+    choice: OptionChoice | None = field(default=None, kw_only=True)
 
 
 NO_INTENT = Intent()
@@ -38,4 +53,13 @@ def checked_intent(value: object) -> Intent:
         raise error
     if not all(type(name) is str for name in value.generated.values()):
         raise error
+    if value.choice is not None and not _is_choice(value.choice):
+        raise error
     return value
+
+
+def _is_choice(value: object) -> bool:
+    if not isinstance(value, OptionChoice) or type(value.only) is not tuple:
+        return False
+    option = "" if value.option is None else value.option
+    return all(type(text) is str for text in (value.name, value.question, option, *value.only))
