@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import field
 from fractions import Fraction
 from typing import NamedTuple
 
@@ -28,6 +29,15 @@ class Rewind:
 
 
 @record
+class VoterCode:
+    """Code that a voter runs on the inputs of a proposed answer, for at most `seconds`."""
+
+    proposal: str
+    code: str
+    seconds: float
+
+
+@record
 class TrialPlan:
     """What a trial does other than run a whole proposal.
 
@@ -41,6 +51,9 @@ class TrialPlan:
     changeset: Changeset | None = None
     items: ItemChoice | None = None
     rewind: Rewind | None = None
+    check: VoterCode | None = field(default=None, kw_only=True)
+    #: In a reading, the options that answers get: by node, and then by assumption. See `readings`.
+    options: FrozenDict[FrozenDict[str]] = field(default=FrozenDict(), kw_only=True)
 
     def cost_of(self, spec: NodeSpec, whole: Fraction) -> Fraction:
         """Return what a node is charged for its `cost=`, given that of all its items."""
@@ -52,7 +65,7 @@ class TrialPlan:
 
 WHOLE_PROPOSAL = TrialPlan()
 
-check_nested(Rewind, TrialPlan)
+check_nested(Rewind, VoterCode, TrialPlan)
 
 
 class TrialRecord(NamedTuple):

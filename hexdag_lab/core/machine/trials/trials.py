@@ -62,10 +62,10 @@ def try_out(step: Step, m: ms.TryOut) -> None:
         text = f"try_out is not available for {stages[0]}, a stage of the queue {state.run}"
         fix = "give some cases to a dry run, as in lab.start(dag, inputs=…, dry_run=True)"
         return step.reply(Refused(text, rule="queue", fix=fix))
-    if then is None or not any(_is_ready(then, name) for name in names):
+    if then is None or not any(is_ready(then, name) for name in names):
         text = f"no node of {id_} can run now: an input is not ready, or it is a clean-up node or holds a lease"
         return step.reply(Refused(text, rule="nothing-to-try", fix="try it when its upstreams have finished"))
-    if (lacks := _lacks(state, then, names, plan)) is not None:
+    if (lacks := lacking_budget(state, then, names, plan)) is not None:
         text = f"the trial needs {lacks} more than the budget of {state.budget}"
         return step.reply(Refused(text, rule="budget", fix="run.raise_budget(…) first"))
     step.emit(
@@ -129,12 +129,12 @@ def _can_run(then: RunState, name: str) -> bool:
     return not (spec.always or spec.exclusive) and rec.state in (NodeState.READY, NodeState.WAITING)
 
 
-def _is_ready(then: RunState, name: str) -> bool:
+def is_ready(then: RunState, name: str) -> bool:
     """Whether all inputs of a node are available: a result can be lost with its workers."""
     return then.nodes[name].state is NodeState.READY and not then.dag.dependencies(name).intersection(lost(then))
 
 
-def _lacks(state: RunState, then: RunState, names: tuple[str, ...], plan: TrialPlan) -> Budget | None:
+def lacking_budget(state: RunState, then: RunState, names: tuple[str, ...], plan: TrialPlan) -> Budget | None:
     """The missing part of the budget for a trial; None if it is enough."""
     if state.budget is None:
         return None
@@ -208,7 +208,7 @@ def record_answer_result(step: Step, proposal: Proposal, tried: Tried) -> None:
     step.emit(ev.TrialStarted, proposal=proposal.id, by=proposal.by, change=change, sample=False, nodes=(name,))
     fence = step.state.trials[proposal.id].nodes[name].fence
     tried = replace(tried, fence=fence, inputs=inputs_of(then, name), run_inputs=_run_inputs_of(then, name))
-    _note(step, proposal.id, name, tried)
+    note_tried(step, proposal.id, name, tried)
 
 
 def _run_inputs_of(state: RunState, name: str) -> tuple[tuple[str, str], ...]:
@@ -239,8 +239,8 @@ def _go_on(step: Step, id_: str) -> None:
         if tried.state is not NodeState.WAITING:
             continue
         if then is not None and name in then.dag and then.dag.nodes[name].effects:
-            _note(step, id_, name, replace(tried, state=NodeState.SKIPPED, why=HAS_EFFECTS))
-        elif then is not None and name in then.dag and _is_ready(then, name):
+            note_tried(step, id_, name, replace(tried, state=NodeState.SKIPPED, why=HAS_EFFECTS))
+        elif then is not None and name in then.dag and is_ready(then, name):
             inputs = inputs_of(then, name)
             sampled = any(up in trial.nodes and trial.nodes[up].sampled for up, _, _ in inputs)
             is_dry = any(up in trial.nodes and trial.nodes[up].used_dry_run for up, _, _ in inputs)
@@ -251,7 +251,7 @@ def _go_on(step: Step, id_: str) -> None:
             tried = replace(tried, items=None if task.each is None else task.each.only)
             tried = replace(tried, run_inputs=_run_inputs_of(then, name))
             sampled = sampled or tried.items is not None or plan.rewind is not None
-            _note(
+            note_tried(
                 step,
                 id_,
                 name,
@@ -263,7 +263,7 @@ def _go_on(step: Step, id_: str) -> None:
         why = "the proposal has changed meanwhile" if trial.is_outdated else "one of its inputs is missing"
         for name, tried in step.state.trials[id_].nodes.items():
             if tried.state is NodeState.WAITING:
-                _note(step, id_, name, replace(tried, state=NodeState.SKIPPED, why=why))
+                note_tried(step, id_, name, replace(tried, state=NodeState.SKIPPED, why=why))
 
 
 def _has_reduced_list(then: RunState, trial: Trial, name: str) -> bool:
@@ -285,11 +285,11 @@ def fail(step: Step, id_: str, name: str, kind: str, why: str) -> None:
     """End the attempt of a node in a trial."""
     tried = step.state.trials[id_].nodes[name]
     step.act(ef.Recall(((name, tried.fence),)))
-    _note(step, id_, name, replace(tried, state=NodeState.FAILED, why=why, failure=Failure(kind, why)))
+    note_tried(step, id_, name, replace(tried, state=NodeState.FAILED, why=why, failure=Failure(kind, why)))
     _go_on(step, id_)
 
 
-def _note(step: Step, id_: str, name: str, tried: Tried) -> None:
+def note_tried(step: Step, id_: str, name: str, tried: Tried) -> None:
     step.emit(ev.NodeTried, proposal=id_, node=name, version=step.state.version, tried=tried)
 
 
@@ -311,7 +311,7 @@ def report(step: Step, m: Any) -> None:
         return fail(step, id_, name, "Diverged", rewound.why_diverged("ends"))
     ended = _ended(tried, m)
     if ended is not None:
-        _note(step, id_, name, ended)
+        note_tried(step, id_, name, ended)
         if isinstance(m, ms.Succeeded):
             step.act(ef.Forget(((name, m.fence),)))
         _go_on(step, id_)
@@ -365,4 +365,4 @@ def end_trials(step: Step) -> None:
         running = [(name, tried) for name, tried in trial.nodes.items() if tried.state not in SETTLED]
         step.act(ef.Recall(tuple((name, tried.fence) for name, tried in running)))
         for name, tried in running:
-            _note(step, id_, name, replace(tried, state=NodeState.CANCELLED, why="the proposal is decided"))
+            note_tried(step, id_, name, replace(tried, state=NodeState.CANCELLED, why="the proposal is decided"))
