@@ -25,14 +25,18 @@ from hexdag_lab.agents.llm.working.runs import Works
 from hexdag_lab.agents.llm.working.tool_loop import ANSWER_AGAIN
 from hexdag_lab.agents.models.answer_turns import AnswerTurn
 from hexdag_lab.agents.models.config import ModelQuestion
+from hexdag_lab.agents.models.recordings import Tape
 from hexdag_lab.agents.prompts.context import framed_whole
 from hexdag_lab.agents.prompts.data_text import describe_inputs, shown_pictures_in
 from hexdag_lab.core.base.errors import NoRetry, SchemaError
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.secrets import masked_text, masked_words
 from hexdag_lab.core.base.wording import shortened
+from hexdag_lab.core.base.written_numbers import unfound_numbers
 from hexdag_lab.core.dag.answer import MAX_ANSWERS, CodeAnswer, notes_digest, steer_call, text_digest
+from hexdag_lab.core.dag.assumptions import assumptions_in
 from hexdag_lab.core.dag.code.proposed_text.answer_function import python_name
+from hexdag_lab.core.dag.deciding import following
 from hexdag_lab.core.dag.tasks import TEXT, TITLE, do_task
 from hexdag_lab.core.runs.attempt import Spending
 from hexdag_lab.core.runs.computation import OLD_TRY_TOOL, TRY_TOOL, rows_digest
@@ -50,6 +54,7 @@ from hexdag_lab.worker.services import current_services
 from hexdag_lab.worker.surroundings.notices import warn_user
 
 from . import prompts
+from .assumption_checks import dropped_assumptions
 from .prompts import DOES
 from .tries import TriedFunction, Tries
 
@@ -82,6 +87,9 @@ class Analysis:
         self._present: TriedFunction | None = None  # the code that the node has already
         self._is_reminded = False
         self._explained_failure = 0  # how many definitions there were when the model was last told which one stands
+        self._replies = 0
+        self._has_heard_of_numbers = False
+        self._corrected_reply = 0  # see `AnswerTurn`
         self._answers = 0
         self._conversation = ""  # known once the present code has run
 
@@ -131,7 +139,8 @@ class Analysis:
         answer = self._computation.answer
         notes = tuple(self._reader.notes)
         follows_words = answer is not None and not answer.source
-        return AnswerTurn("run", self._question, tuple(self._inputs), notes, follows_words=follows_words)
+        turn = AnswerTurn("run", self._question, tuple(self._inputs), notes, follows_words=follows_words)
+        return turn._replace(corrected_reply=self._corrected_reply)
 
     # -- the prompt
 
@@ -174,20 +183,22 @@ class Analysis:
             parts.append(prompts.HIDES_INPUT.format(name=name))
         text = "\n\n".join(filter(None, parts))
         date = prompts.date_text(self._computation.asked_at)
-        return "\n".join([text, prompts.ASSUMPTIONS, date, prompts.libraries_text()])
+        known = prompts.known_assumptions_text(self._computation.assumptions)
+        return "\n".join([text, prompts.ASSUMPTIONS, *known, date, prompts.libraries_text()])
 
     # -- the model's replies
 
     async def review(self, reply: str, calls: AnswerCalls, allowance: CallsLeft) -> str:
         """Return what the model is told after a reply; empty if those words are the result."""
+        self._replies += 1
         if (definition := self._standing_definition()) is None:
             if reminder := self._ask_for_function(allowance):
                 return reminder
             if self._has_passed(reply):  # a proposal would change nothing
                 return ""
             definition = self._tries.without_code(self._as_result(reply))
-        if allowance.left and (news := self._news_of_failure()):
-            return f"{news} {prompts.REPLY_AGAIN}"
+        if allowance.left and (corrections := self._corrections(definition, reply)):
+            return "\n".join([*corrections, prompts.REPLY_AGAIN])
         calls.warn_of_failed_tools()
         tried = await asyncio.to_thread(self._tries.result_to_propose, definition)
         objections = self._propose(definition, tried, reply, calls)
@@ -211,6 +222,33 @@ class Analysis:
             return ""
         self._explained_failure = len(definitions)
         return prompts.EARLIER_FUNCTION_STANDS.format(source=standing.source.rstrip(), outcome=standing.outcome)
+
+    def _corrections(self, definition: TriedFunction, words: str) -> list[str]:
+        """Return what the model is told once of its words. All of it shares one turn."""
+        corrections = [news] if (news := self._news_of_failure()) else []
+        numbers = () if self._has_heard_of_numbers else self._unfound_numbers(definition, words)
+        if numbers and (corrections or self._add_turn()):
+            self._has_heard_of_numbers = True
+            corrections.append(prompts.UNFOUND_NUMBERS.format(numbers="; ".join(numbers)))
+        return corrections
+
+    def _add_turn(self) -> bool:
+        """Add a turn for a correction, unless a rehearsal lacks it. That may have other data, or be from 0.11."""
+        turn = self._answer_turn()._replace(corrected_reply=self._replies)
+        recording = self._agent.mind.rehearse
+        if recording is not None and not Tape(recording).has_conversation(turn):
+            return False
+        self._corrected_reply = self._replies
+        return True
+
+    def _unfound_numbers(self, definition: TriedFunction, words: str) -> tuple[str, ...]:
+        if not definition.source:  # its words are its result, which screens mark as not computed
+            return ()
+        task = self._ctx.task
+        asked = [self._question, *self._reader.notes, self._agent.mind.instructions]
+        # The screen shows these beside the words, which may well name a threshold such as "90 days".
+        asked += (each.option for each in assumptions_in(definition.source, task.node).values())
+        return unfound_numbers(words.strip(), results=[definition.outcome], asked=asked, inputs=self._inputs_text)
 
     def _ask_for_function(self, allowance: CallsLeft) -> str:
         may_remind = not self._is_reminded and allowance.left >= CALLS_TO_DEFINE
@@ -275,7 +313,7 @@ class Analysis:
         if (earlier := computation.answer) is not None:
             tools = [*earlier.other_tools, *tools]
             actions = [*earlier.actions, *actions]
-        return CodeAnswer(
+        answer = CodeAnswer(
             source=definition.source,
             words=words.strip(),
             question=computation.question,
@@ -294,7 +332,10 @@ class Analysis:
             note_texts=tuple(map(masked_words, self._reader.notes)),
             conversation=self._conversation,
             rows_digest=rows_digest(definition.tried.result, definition.tried.files),
+            dropped=dropped_assumptions(definition.source, self._ctx.node, computation.answer),
+            unsupported=self._unfound_numbers(definition, words),
         )
+        return following(answer, self._ctx.node, computation.assumptions)
 
 
 def _action_text(tool: str, arguments: str) -> str:

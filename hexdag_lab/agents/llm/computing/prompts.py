@@ -6,13 +6,16 @@ break is told when one does. `tests/benchmarks/analyst_tokens.py` counts the tok
 
 from __future__ import annotations
 
+import json
 import time
+from collections.abc import Iterable, Sequence
 from importlib.util import find_spec
 
 from hexdag_lab.agents.llm.working.briefing_text import words_text
 from hexdag_lab.agents.prompts.context import framed_whole
 from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.dag.answer import CodeAnswer
+from hexdag_lab.core.dag.deciding import KnownAssumption
 from hexdag_lab.core.runs.computation import AnswerAbove, SentBack
 
 #: what a planner is told of such an agent, unless it has `does=`
@@ -30,6 +33,10 @@ ASSUMPTIONS = """Never ask back. Where a careful colleague could read the questi
 week: Annotated[Literal["from Monday", "from Sunday"], "When does a week begin?"] = "from Monday"
 with your reading as the default. Up to 4, the weightiest first, with 2 to 4 working options each.
 Add none for what the question, a note or the data settles."""
+KNOWN = "Other answers have these. If you have the same doubt, copy its name, question and options:"
+DECIDED = """People have decided these. If one bears on your answer, keep it as such a parameter, with all options
+working, since they may decide anew. Leave it out only if the question or a note settles it:"""
+MAX_KNOWN = 40  #: undecided assumptions in a prompt
 ANY_RESULT = "a number, plain table, Matplotlib figure or dict"
 HIDES_INPUT = "Do not call {name} yourself: its definition hides the input of that name."
 NOTE_IS_REMOVED = """That answer follows a note which has been taken back. Answer anew, and keep only
@@ -51,8 +58,16 @@ RETURNS_NONE = "Nobody sees what it prints, and it draws nothing. Return the fin
 LOSES_FILES = "Files are not kept, so nobody gets these. Return the content instead, and do not say that it is saved:"
 FORGOTTEN_NAME = "{name} is from an earlier try. Each try starts afresh, so define or import it again."
 MORE_PLOTS = "Only the first {most} of {count} plots are shown."
+RUNS_WITH = 'It has run with {name} = "{option}", as people have decided. Your words have to fit that.'
+OTHER_QUESTION = """The name {name} is taken, with another question. Copy this if you mean it, or choose another name:
+{known}"""
+LACKS_OPTION = 'People have decided {name} = "{option}". Add that option, unless the question or a note settles it.'
+DROPS_DECIDED = """This drops the decided assumption {name} = "{option}" of your present code. Keep that parameter with
+its question and that option, unless it no longer applies. Otherwise voters and readers are told."""
 
 # After a reply
+UNFOUND_NUMBERS = """These numbers of your words are not in the result: {numbers}
+Have the function return them, or leave them out. Otherwise the reader sees them marked."""
 NO_FUNCTION = """You have no working function yet. Call run_python now, with code that defines
 {first_line}
 If the question needs no code, reply again instead{form}."""
@@ -79,6 +94,32 @@ def date_text(asked_at: float) -> str:
 
 def libraries_text() -> str:
     return f"Installed: {' '.join(filter(find_spec, LIBRARIES))}"
+
+
+def known_assumptions_text(assumptions: Sequence[KnownAssumption]) -> list[str]:
+    """Return the parts of a prompt that list the run's assumptions, so that one decision reaches all answers."""
+    decided = [each for each in assumptions if each.own or each.decided]
+    undecided = [each for each in assumptions if each not in decided]
+    groups = {KNOWN: undecided[:MAX_KNOWN], DECIDED: decided}
+    return [f"{heading}\n{parameters_text(group)}" for heading, group in groups.items() if group]
+
+
+def parameters_text(assumptions: Iterable[KnownAssumption]) -> str:
+    """Return assumptions as a model has to write them. Only a decided one has a default, so that none sways it."""
+    lines = []
+    for each in assumptions:
+        options = [*map(_quoted, each.options)]
+        if len(options) == 1:  # only a line of the rules has it so far
+            options.append("<the other readings>")
+        line = f"{each.name}: Annotated[Literal[{', '.join(options)}], {_quoted(each.question)}]"
+        if option := each.own or each.decided:
+            line += f" = {_quoted(option)}"
+        lines.append(line)
+    return framed_whole("\n".join(lines), "answers")
+
+
+def _quoted(text: str) -> str:
+    return json.dumps(text, ensure_ascii=False)
 
 
 def answer_above_text(answer: AnswerAbove) -> str:

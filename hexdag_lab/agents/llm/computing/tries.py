@@ -22,6 +22,7 @@ from hexdag_lab.core.base.codec import decode, encode
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.base.secrets import masked_text, masked_words
 from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.dag.assumptions import assumptions_in
 from hexdag_lab.core.dag.code.proposed_text.answer_function import (
     function_in,
     names_defined_in,
@@ -30,6 +31,7 @@ from hexdag_lab.core.dag.code.proposed_text.answer_function import (
     reads_any,
     tries_to_define,
 )
+from hexdag_lab.core.dag.deciding import options_in_force, source_in_force
 from hexdag_lab.core.machine.volatile import moment_of_try
 from hexdag_lab.core.runs.computation import PRESENT_CODE, TRY_TOOL, Computation, TryOutput
 from hexdag_lab.core.runs.files import NO_FILES, Files
@@ -49,6 +51,7 @@ from hexdag_lab.worker.steps.invocation import keyed_by_inputs
 from hexdag_lab.worker.steps.tool import tool
 
 from . import prompts
+from .assumption_checks import assumption_faults
 from .replayed_results import renew_blobs
 
 MAX_PLOTS = 3  #: of one try
@@ -131,7 +134,7 @@ class Tries:
 
     def call_present_code(self, source: str) -> TriedFunction:
         """Run the code that the node has already. This is a step too."""
-        self._present_code = source
+        self._present_code = self._in_force(source)
         return _definition_of(self._take_step(PRESENT_CODE, self._call, source))
 
     def without_code(self, value: Any) -> TriedFunction:
@@ -174,9 +177,27 @@ class Tries:
         if step["source"] is not None:
             definition = self._definitions[place] = _definition_of(step)
             earlier = (each for (number, _), each in self._definitions.items() if number < place[0])
-            if self.reads_no_input(definition) and not any(map(self.reads_no_input, earlier)):
-                lines.append(prompts.READS_NO_INPUT)
+            told_faults = {fault for each in earlier for fault in self._faults_of(each)}
+            lines += self._replaced_defaults(self._codes[place]) if definition.tried is not None else []
+            lines += (fault for fault in self._faults_of(definition) if fault not in told_faults)
         return LabResult("\n".join(lines), _shown(step["pictures"]))
+
+    def _faults_of(self, definition: TriedFunction) -> list[str]:
+        """Each is told once, with its try. So it costs no call, and the words are written after the repair."""
+        if not definition.source:
+            return []
+        faults = [prompts.READS_NO_INPUT] if self.reads_no_input(definition) else []
+        return faults + assumption_faults(definition.source, self._ctx.node, self._variables, self._computation)
+
+    def _in_force(self, code: str) -> str:
+        """Return a try with the options that people have chosen, so that its own calls of its function use them too."""
+        return source_in_force(code, self._ctx.node, self._computation.assumptions)
+
+    def _replaced_defaults(self, code: str) -> list[str]:
+        written = assumptions_in(code, self._ctx.node)
+        options = options_in_force(code, self._ctx.node, self._computation.assumptions)
+        replaced = {name: option for name, option in options.items() if option != written[name].option}
+        return [prompts.RUNS_WITH.format(name=name, option=option) for name, option in replaced.items()]
 
     def _is_new_and_mute(self, step: TryRecord) -> bool:
         """Code that stands already may return None for new data, as when no order is late."""
@@ -195,13 +216,13 @@ class Tries:
 
         def step(code: str) -> TryRecord:
             try:
-                return run(code)
+                return run(self._in_force(code))
             except SandboxFault:
                 self._has_fault = True
                 raise
 
         keyed_by_inputs.add(step)
-        key = [code, *self.matter, *moment_of_try(self._computation, code)]
+        key = [self._in_force(code), *self.matter, *moment_of_try(self._computation, code)]
         marked = tool(step, name=name, read_only=True, key=lambda code: key)
         while True:
             try:
