@@ -235,6 +235,8 @@ class _Attempt:
             # An agent's code may hand on any row of a hidden input.
             if task.is_hidden or (task.computation is not None and task.computation.is_hidden):
                 loaded = loaded._replace(preview=False)
+            if task.check is not None:  # what a voter's code prints is no result of the node
+                loaded = loaded._replace(preview=False, out_model=None, when=None)
 
             # 2. Read the inputs, and what earlier attempts have saved.
             with imports, made_of(classes):  # objects in the inputs become instances of the node's own classes

@@ -54,7 +54,7 @@ from .reading import (
     watched_nodes,
     why_unreadable,
 )
-from .voting import Votes
+from .voting import VerifyingVotes, Votes
 from .working.own_tools import checked_tools, names_of_tools
 from .working.runs import Runs, Works
 
@@ -144,8 +144,11 @@ class LLMAgent(Agent):
             function and a few words. Its model sees a description and a few rows of each input, and what its code
             prints. Inputs with a secret are left out. In code, "top-shops" is `top_shops`. If the model defines no
             function, its words are the result; they then have to fit the node's return annotation, as JSON.
-        sandbox: With `python`, an `hx.Sandbox` that says what its code may reach. With False, that code runs with
-            your own permissions.
+        verifies: Whether it may run code before it votes on an answer: five tries in ten minutes, with the task's
+            inputs, and the proposed value as `result`, or `result_` if an input has that name. Its model can then read
+            any row. `seconds` holds for each call of that vote. It takes no tasks for this.
+        sandbox: With `python` or `verifies`, an `hx.Sandbox` that says what its code may reach. With False, that
+            code runs with your own permissions.
 
     Raises:
         ImportError: If the extra or the provider's package is not installed.
@@ -195,6 +198,7 @@ class LLMAgent(Agent):
     instructions: str = ""
     settings: Mapping[str, Any] | None = field(default=None, repr=False)  # a header may have a key
     python: bool = False
+    verifies: bool = False
     sandbox: Sandbox | bool = True
     catalogued: bool = field(default=True, init=False)
     mind: Mind = field(init=False, repr=False)
@@ -211,7 +215,7 @@ class LLMAgent(Agent):
         self.answer_tokens = mind.answer_tokens
         self.seconds = mind.seconds + GRACE
         if self.votes and self.vote is None:
-            self.vote = Votes(mind)
+            self.vote = VerifyingVotes(mind, patient_mind, self._own_sandbox()) if self.verifies else Votes(mind)
         self._set_up_proposing(patient_mind)
         self._set_up_running(patient_mind)
         if self.experiment is None and self.public_key is None:
@@ -227,16 +231,30 @@ class LLMAgent(Agent):
         instructions: object = self.instructions  # it is checked here
         if not isinstance(instructions, str):
             raise SchemaError(f'{self.id}: instructions must be text, such as "Check the units", not {instructions!r}')
-        python: object = self.python
+        switches: dict[str, object] = {"python": self.python, "verifies": self.verifies}
+        for name, value in switches.items():
+            if not isinstance(value, bool):
+                raise SchemaError(f"{self.id}: {name} must be True or False, not {value!r}")
         sandbox: object = self.sandbox
-        if not isinstance(python, bool):
-            raise SchemaError(f"{self.id}: python must be True or False, not {python!r}")
         if not isinstance(sandbox, Sandbox | bool):
             example = 'hx.Sandbox(memory="4GB")'
             raise SchemaError(f"{self.id}: sandbox takes a sandbox such as {example}, or False, not {sandbox!r}")
-        if sandbox is not True and not python:
-            text = f"{self.id}: sandbox is for the code of an agent that computes"
-            raise SchemaError(f"{text}; add python=True, or leave sandbox out")
+        if sandbox is not True and not (self.python or self.verifies):
+            text = f"{self.id}: sandbox is for the code of an agent that computes or verifies"
+            raise SchemaError(f"{text}; add python=True or verifies=True, or leave sandbox out")
+        if self.verifies and (obstacle := self._why_model_never_votes()):
+            raise SchemaError(f"{self.id}: with {obstacle}, its model never votes, so leave out that or verifies=True")
+
+    def _why_model_never_votes(self) -> str:
+        if not self.votes:
+            return "votes=False"
+        if not isinstance(self.vote, VerifyingVotes | None):
+            return "vote"
+        return "role='observer'" if self.role == Role.OBSERVER else ""
+
+    def _own_sandbox(self) -> Sandbox | None:
+        """None if the owner has turned it off."""
+        return Sandbox() if self.sandbox is True else self.sandbox or None
 
     def _make_mind(self) -> Mind:
         endpoints = [Endpoint(self.model, self.url, self.key, self.output, self.price)]
@@ -286,9 +304,8 @@ class LLMAgent(Agent):
         if clashes := [name for name in names_of_tools(self.tools) if name in TRY_NAMES]:
             text = f"{self.id}: python=True adds a tool that takes the calls of {clashes[0]}"
             raise SchemaError(f"{text}; leave out your own, or rename it with hx.tool(name=…)")
-        sandbox = Sandbox() if self.sandbox is True else self.sandbox
         self.does = self.does or DOES
-        self.run = Computes(mind, self.id, self.does, self.tools, self.calls, sandbox or None)
+        self.run = Computes(mind, self.id, self.does, self.tools, self.calls, self._own_sandbox())
 
     def _set_up_proposing(self, patient_mind: Mind) -> None:
         mind, edits = self.mind, self.may == "edit"

@@ -6,6 +6,7 @@ import logging
 from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import partial
+from typing import ClassVar
 
 from hexdag_lab.agents.assistants.tools.case_text import tested_text
 from hexdag_lab.agents.assistants.tools.outcome import thread_text
@@ -34,6 +35,7 @@ from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.studies.opening import terms_of
 from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.core.runs.sandbox import Sandbox
 from hexdag_lab.core.votes.ballot import Ballot
 from hexdag_lab.runtime.agents.agent_runner import Context
 from hexdag_lab.runtime.publish.call_context import conversation_before, unread_messages, why_call_is_unreadable
@@ -120,6 +122,21 @@ class Votes:
         long_parts = WholeInputs({**results, "the proposal": described})
         answer: BallotAnswer = await ask_about(self.mind, question, long_parts, _log.warning)
         return answer.ballot()
+
+
+@dataclass(frozen=True)
+class VerifyingVotes(Votes):
+    """The `vote` function of an `LLMAgent` with `verifies=True`."""
+
+    patient_mind: Mind  #: for answers, where a call may take as long as one for a task
+    sandbox: Sandbox | None  #: for its code; None if the owner has turned the sandbox off
+
+    verifies: ClassVar[bool] = True
+
+    async def __call__(self, context: Context) -> Ballot:
+        if getattr(context, "checks", None) is None:  # the lab gives them only for a vote on an answer
+            return await super().__call__(context)
+        return await vote_on_answer(self.patient_mind, context)
 
 
 async def _vote_on_call(mind: Mind, context: Context, proposal: Proposal) -> Ballot:

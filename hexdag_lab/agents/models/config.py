@@ -276,6 +276,7 @@ class ModelQuestion:
     link          to the ledger of the run; None outside of a run
     pictures      those whose ids are in the prompt of a node
     answer_turn   for an answer with code, or a vote on one: returns what finds its first request in a recording
+    saw_pictures  is told after each answer whether the model has got all `pictures`
     old_tools     the present name of each tool that a model may call by an earlier one
     rules         the team's rules, which `Mind.with_instructions` adds
     """
@@ -294,6 +295,7 @@ class ModelQuestion:
     pictures: tuple[ShownPicture, ...] = ()
     answer_turn: Callable[[], AnswerTurn] | None = None
     old_tools: Mapping[str, str] = field(default_factory=dict)
+    saw_pictures: Callable[[bool], None] = field(default=lambda has_all: None, kw_only=True)
     rules: str = ""
 
     @property

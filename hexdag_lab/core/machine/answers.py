@@ -20,7 +20,7 @@ from hexdag_lab.core.runs.inputs import names_no_input, servers_of, shared_input
 from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.core.runs.sandbox import Sandbox
 
-from .proposals import answer_reviews
+from .proposals import answer_reviews, vote_checks
 from .state import RunState
 from .volatile import asked_at
 
@@ -237,7 +237,9 @@ def computation_of(state: RunState, name: str) -> Computation | None:
         sandbox=_sandbox_for(state, name),
         seconds=spec.timeout or TRY_SECONDS,
         inputs=input_marks(state, name),
-        objections=FrozenDict({proposal.id: answer_reviews.objections_to(proposal) for proposal in answers}),
+        objections=FrozenDict(
+            {proposal.id: vote_checks.objections_with_checks(state, proposal) for proposal in answers}
+        ),
         refusal=answer_reviews.refusal_among(answers, question_digest(entry), state.nodes[name].notes.texts),
         is_hidden=bool(answer_reviews.hidden_nodes(state, name)),
         sent_back=_sent_back(state, name),
@@ -254,7 +256,7 @@ def _sent_back(state: RunState, name: str) -> tuple[SentBack, ...]:
     proposals = [proposal for proposal in state.proposals.values() if proposal.is_answer and proposal.node == name]
     found = []
     for proposal in sorted(proposals, key=lambda proposal: state.arrivals[proposal.id]):
-        answer, objections = answer_reviews.answer_in(proposal), answer_reviews.objections_to(proposal)
+        answer, objections = answer_reviews.answer_in(proposal), vote_checks.objections_with_checks(state, proposal)
         is_unsettled = proposal.changeset.nodes[name].old == entry.spec.digest  # no answer has passed since
         if objections and is_unsettled:
             found.append(SentBack(answer.source or answer.words, objections, answer.conversation))

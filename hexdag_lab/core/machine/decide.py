@@ -61,6 +61,7 @@ from .steps import reports, waits
 from .steps.inheritance import inherit, learn_of_failed_runs
 from .steps.replies import may_lose_calls
 from .studies import file_data, money, opening, requests, study
+from .trials import checks as voter_checks
 from .trials import trials
 
 
@@ -334,7 +335,9 @@ def _attach(step: Step, m: ms.Attach) -> None:
 
 
 def _try_out(step: Step, m: ms.TryOut) -> None:
-    if m.cases is None:
+    if m.plan is not None and m.plan.check is not None:
+        voter_checks.start_check(step, m)
+    elif m.cases is None:
         trials.try_out(step, m)
     else:
         test_start.start_test(step, m)
@@ -468,6 +471,8 @@ def _apply_proposals(step: Step) -> None:
         turns.drop_needless_turns(step)
         holding.end_holds(step)
     trials.end_trials(step)  # stops the nodes that were tried out for a proposal that is now decided
+    if step.state.is_trying:
+        voter_checks.end_checks(step)
 
 
 Handler = Callable[[Step, Any], None]

@@ -323,7 +323,7 @@ class CastBallot(_Sent):
 
     nodes   which ones a request for changes is about
     seen    the effect digest (hex) that the voter looked at; if it is another one by now, the ballot is refused
-    most_lost, most_cost, in_bulk, arguments, for_all   as in `Ballot`
+    most_lost, most_cost, in_bulk, arguments, for_all, checks, missed_pictures   as in `Ballot`
     renews  an expired proposal; `proposal` is the id of its renewal, which this ballot opens if nobody has yet
     """
 
@@ -341,6 +341,8 @@ class CastBallot(_Sent):
     in_bulk: bool = False
     arguments: str = ""
     for_all: bool = False
+    checks: tuple[str, ...] = ()
+    missed_pictures: bool = False
 
 
 @record

@@ -53,6 +53,14 @@ class Briefing(NamedTuple):
 
 
 @wide
+class CheckTask(NamedTuple):
+    """The code of a voter, which gets the proposed `result` of an answer as `variable`."""
+
+    code: str
+    result: ValueRef
+    variable: str
+
+
 class Task(NamedTuple):
     """One attempt. `fence` rises with each submission of the node, and only the result of the latest one counts.
     `attempt` is the number for display: 1, plus one for each attempt that ended without a result.
@@ -140,6 +148,7 @@ class Task(NamedTuple):
     # -- A node: answers with code
     computation: Computation | None = None  # if its agent computes, or it has an answer
     answers_above: tuple[AnswerAbove, ...] = ()  # if an agent runs it
+    check: CheckTask | None = None  # in a trial: a voter's code, which runs instead
 
     # -- A task in words
     briefing: Briefing | None = None

@@ -15,6 +15,7 @@ from .sandbox import Sandbox
 from .value import ValueRef
 
 RUNS_ANSWER = "answer"  #: as `Task.runs`: the code of the node's answer runs in place of its agent
+RUNS_CHECK = "check"  #: as `Task.runs`: the code of a voter runs in place of the node's agent
 TRY_TOOL = "run_python"  #: the tool with which a model tries code, and the name of that step
 #: Stored tries and recordings of release 0.11 have this name, which OpenAI refuses.
 OLD_TRY_TOOL = "python"

@@ -347,6 +347,7 @@ class Tried:
     used_dry_run: bool = False
     items: ItemChoice | None = None
     run_inputs: tuple[tuple[str, str], ...] | None = field(default=None, kw_only=True)
+    is_check: bool = field(default=False, kw_only=True)  #: a voter's code runs in place of the node's
 
 
 @record

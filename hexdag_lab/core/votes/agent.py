@@ -65,6 +65,8 @@ class Caps:
 
 UNCAPPED = Caps(None, None, None)
 FIRST_PLAN = "plan"  #: in `Seat.holds`: the whole graph waits for its first plan
+CHECKS_PER_VOTE = 5  #: how often an agent that verifies may run code before it votes on an answer
+CHECKING_SECONDS = 600.0  #: for such a vote
 ANSWER_SECONDS = 120.0  #: the time that an agent has for one vote or event, by default
 REMIND = 60.0  #: seconds before a deadline at which people get a reminder, by default
 SILENCES = (Choice.ABSTAIN, Choice.REJECT)  #: what a missing vote may count as; only a policy can make it a yes
@@ -140,7 +142,8 @@ class Seat:
     conditional_tools: tuple[str, ...] = field(default=(), repr=False, kw_only=True)
     runs_by: str = field(default="", repr=False, kw_only=True)
     computes: bool = field(default=False, repr=False, kw_only=True)  #: it answers with code, as with `python=True`
-    sandbox: Sandbox | None = field(default=None, repr=False, kw_only=True)  #: for that code; None: it is turned off
+    verifies: bool = field(default=False, repr=False, kw_only=True)  #: it runs code when it votes on an answer
+    sandbox: Sandbox | None = field(default=None, repr=False, kw_only=True)  #: for its code; None: it is turned off
     tools: tuple[str, ...] | None = field(default=None, repr=False, kw_only=True)
 
     @property

@@ -59,6 +59,8 @@ class Ballot:
         for_all: Whether "it was done" also holds for the other reworded calls of that tool.
         is_missed_review: Whether the lab has cast it on an answer, for an agent that has failed or was too slow.
         needed_money: If the budget had too little for that agent's review, what the review may cost.
+        checks: The ids of the trials in which an agent with `verifies=True` has run code for this vote.
+        missed_pictures: Whether its model could not see the pictures of the answer.
 
     Example:
         >>> hx.Agent("critic", vote=lambda context: hx.Ballot("approve", "cheap"))
@@ -79,6 +81,8 @@ class Ballot:
     # Up to release 0.11, answers passed in spite of such ballots. Their journals lack this mark, and so stay right.
     is_missed_review: bool = field(default=False, repr=False, kw_only=True)
     needed_money: Fraction | None = field(default=None, repr=False, kw_only=True)
+    checks: tuple[str, ...] = field(default=(), repr=False, kw_only=True)
+    missed_pictures: bool = field(default=False, repr=False, kw_only=True)
 
     if TYPE_CHECKING:  # arguments may have wider types than the fields
 
@@ -99,6 +103,8 @@ class Ballot:
             *,
             is_missed_review: bool = ...,
             needed_money: Fraction | None = ...,
+            checks: tuple[str, ...] = ...,
+            missed_pictures: bool = ...,
         ) -> None: ...
 
     @property

@@ -58,6 +58,8 @@ def seat_of(agent: Agent, shipping: Shipping, keys: Keys, desk: str = "") -> Sea
     may_vote_by_hand = getattr(agent, "votes", True) and not agent.does  # a program may vote for a plain agent
     never_votes = agent.vote is None and not may_vote_by_hand
     computes = getattr(agent.run, "computes", False) is True
+    verifies = getattr(agent.vote, "verifies", False) is True
+    runs_code = agent.run if computes else agent.vote if verifies else None
     weight = weight_of(0 if never_votes else agent.trust)
     return Seat(
         agent.id, Role(agent.role), weight, agent.family, frozenset(agent.capabilities), agent.human,
@@ -74,8 +76,7 @@ def seat_of(agent: Agent, shipping: Shipping, keys: Keys, desk: str = "") -> Sea
         conditional_tools=tuple(getattr(agent.run, "conditional_tools", ())),
         desk=desk if is_called else "", never_votes=never_votes, **_silence(agent),
         does=encodable(masked_text(agent.does)), acts_unasked=getattr(agent.run, "acts_unasked", False) is True,
-        runs_by=_runs_by(agent.run), computes=computes,
-        sandbox=getattr(agent.run, "sandbox", None) if computes else None,
+        runs_by=_runs_by(agent.run), computes=computes, verifies=verifies, sandbox=getattr(runs_code, "sandbox", None),
         tools=_tool_names(agent),
     )  # fmt: skip
 

@@ -16,7 +16,7 @@ import time
 from collections import deque
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from concurrent.futures import Future
-from contextlib import suppress
+from contextlib import closing, suppress
 from dataclasses import replace
 from fractions import Fraction
 from functools import partial
@@ -46,7 +46,7 @@ from hexdag_lab.core.runs.agent_calls import Call
 from hexdag_lab.core.runs.model_calls import CallIntent
 from hexdag_lab.core.runs.surroundings import RunNotice
 from hexdag_lab.core.runs.value import ValueRef
-from hexdag_lab.core.votes.agent import ANSWER_SECONDS, Seat
+from hexdag_lab.core.votes.agent import ANSWER_SECONDS, CHECKING_SECONDS, Seat
 from hexdag_lab.core.votes.ballot import Ballot, Choice, ceiling, choice_of
 from hexdag_lab.pickling.ship import parameters_of
 from hexdag_lab.ports import StoreAway
@@ -58,6 +58,7 @@ from hexdag_lab.worker.context import check_printable
 from hexdag_lab.worker.failures import message_of
 from hexdag_lab.worker.reporter.agent_link import AgentLink
 
+from . import check_runner
 from . import prompts as agent_prompts
 from . import watcher as watching
 from .first_plans import until_plan_is_due
@@ -99,6 +100,7 @@ class Context(NamedTuple):
     question: question_view.QuestionView | None = None
     link: AgentLink | None = None
     shipping: Shipping | None = None
+    checks: check_runner.CheckRunner | None = None  #: for the vote of an `LLMAgent` with `verifies=True` on an answer
 
     @property
     def dag(self) -> Any:
@@ -270,7 +272,7 @@ class AgentRunner:
         try:
             shown = ProposalView(view.state.proposals[proposal], view.state, agent, read=reader_of(view))
             context = self.context(run, agent, view, shown)._replace(link=refused_calls.link)
-            answer = await _call(own.vote, own.seconds or VOTE_SECONDS, context)
+            answer = await self._call_for_ballot(own.vote, own.seconds or VOTE_SECONDS, context, proposal)
             said = _cast(answer if isinstance(answer, Ballot) else Ballot(answer), proposal, agent)
         except Exception as error:  # an agent's own code: its error makes it absent
             state = self._door.view(run).state
@@ -289,6 +291,16 @@ class AgentRunner:
         with suppress(HexdagError):
             await asyncio.wrap_future(self._door.command(run, said))
         return None
+
+    async def _call_for_ballot(self, vote: Callable[..., Any], seconds: float, context: Context, proposal: str) -> Any:
+        """Call a vote function. One that verifies an answer can run code, and has more time."""
+        run, state = context.run.id, context.run.state
+        if getattr(vote, "verifies", False) is not True or not state.proposals[proposal].is_answer:
+            return await _call(vote, seconds, context)
+        command = partial(self._door.command, run)
+        checks = check_runner.CheckRunner(lambda: self._door.view(run).state, command, proposal, context.agent)
+        with closing(checks):
+            return await _call(vote, seconds + CHECKING_SECONDS, context._replace(checks=checks))
 
     def _is_asked_again(self, view: RunView, proposal: str) -> bool:
         """Whether a test has ended, or a new vote has begun, since `view`. The agent's first answer is then void."""
@@ -737,9 +749,8 @@ def _cast(ballot: Ballot, proposal: str, agent: str) -> ms.CastBallot:
         ceiling(builtin(getattr(ballot, limit)), limit, choice) if choice is Choice.APPROVE else None
         for limit in ("most_lost", "most_cost")
     )
-    return checked(
-        ms.CastBallot(time.time(), proposal, agent, choice, reason, "rule", nodes, most_lost=lost, most_cost=cost)
-    )
+    message = ms.CastBallot(time.time(), proposal, agent, choice, reason, "rule", nodes, most_lost=lost, most_cost=cost)
+    return checked(replace(message, checks=ballot.checks, missed_pictures=ballot.missed_pictures))
 
 
 def _wanted(function: Callable[..., Any], question: question_view.QuestionView, context: Context) -> list[Any]:

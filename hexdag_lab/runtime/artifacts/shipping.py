@@ -41,7 +41,7 @@ from hexdag_lab.core.dag.node import NodeSpec, all_current, current, live_parts
 from hexdag_lab.core.machine.execution.pruning import PRUNED
 from hexdag_lab.core.machine.queues.listing import is_listing
 from hexdag_lab.core.runs.attempt import Task
-from hexdag_lab.core.runs.computation import RUNS_ANSWER
+from hexdag_lab.core.runs.computation import RUNS_ANSWER, RUNS_CHECK
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.studies import node_prompts
 from hexdag_lab.core.votes.policies.custom import named, own_parts
@@ -386,6 +386,8 @@ class Shipping:
                 self.key.check_value(ref, label)
         if task.saved is not None:
             self.key.check_value(task.saved, f"what {task.node} gave to checkpoint()")
+        if task.check is not None:
+            self.key.check_value(task.check.result, f"the proposed result of {task.node}")
         if task.each:  # a map, with the items that its earlier attempts have finished
             for batch in task.each.saved:
                 self.key.check_value(batch, f"a finished item of {task.node}")
@@ -426,11 +428,11 @@ class Shipping:
         return reference
 
     def _run_function(self, runs: str) -> Callable[..., Any]:
-        if runs != RUNS_ANSWER:
+        if runs not in (RUNS_ANSWER, RUNS_CHECK):
             return self.load_function(runs)
-        from hexdag_lab.worker.sandbox.answers import run_answer  # most runs need no sandbox
+        from hexdag_lab.worker.sandbox import answers, checks  # most runs need no sandbox
 
-        return run_answer
+        return answers.run_answer if runs == RUNS_ANSWER else checks.run_check
 
     def load_function(self, reference: str) -> Callable[..., Any]:
         """Load the function of a reference."""

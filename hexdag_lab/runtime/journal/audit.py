@@ -578,7 +578,7 @@ class _Audit:
         else:
             m = ms.CastBallot(b.at, event.proposal, b.voter, b.choice, b.reason, b.via, b.nodes, proof=b.proof)
             m = replace(m, most_lost=b.most_lost, most_cost=b.most_cost, in_bulk=b.in_bulk)
-            m = replace(m, arguments=b.arguments, for_all=b.for_all)
+            m = replace(m, arguments=b.arguments, for_all=b.for_all, checks=b.checks, missed_pictures=b.missed_pictures)
             proof = self._signature(event.seq, m, b.at)
         said = f"{b.choice.value}, for all" if b.for_all else b.choice.value
         self.votes.append(_vote(event.proposal, b.voter, prefix + said, b.at, b.via, proof, b.proof))

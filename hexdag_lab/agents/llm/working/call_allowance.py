@@ -12,16 +12,20 @@ class CallsLeft:
         made: The calls so far, also those that were replayed.
     """
 
-    def __init__(self, calls: int, reader: NoteReader, *, ends_in_words: bool) -> None:
+    def __init__(self, calls: int, reader: NoteReader | None, *, ends_in_words: bool) -> None:
         self._calls, self._reader = calls, reader
         self._ends_in_words = ends_in_words
         self._earlier_notes = 0
         self.made = 0
 
     @property
+    def _note_count(self) -> int:
+        return 0 if self._reader is None else len(self._reader.notes)  # a vote gets no notes
+
+    @property
     def left(self) -> int:
         # A call for each note, or a note would fail a node that has used its last call for its answer.
-        return self._calls + len(self._reader.notes) - self._earlier_notes - self.made
+        return self._calls + self._note_count - self._earlier_notes - self.made
 
     @property
     def must_reply(self) -> bool:
@@ -31,4 +35,4 @@ class CallsLeft:
     def renew(self) -> None:
         """Allow all calls again."""
         self.made = 0
-        self._earlier_notes = len(self._reader.notes)
+        self._earlier_notes = self._note_count

@@ -103,6 +103,7 @@ class SentCopy:
                     raise
                 limit = MAX_PICTURES if image_count > MAX_PICTURES else 0
         self._picture_limits[endpoint] = limit  # only an answer shows that the images were the cause
+        attempt.question.saw_pictures(_count_images(copy) >= len(self._prompt.pictures))
         if known_limit and not limit:
             problem = f"{endpoint.name} at {endpoint.host} refuses a request with images"
             warn_user(f"{problem}, so it has worked without seeing them; use a model that takes images")

@@ -70,7 +70,7 @@ async def work(
         agent: Agent[None, Any] = Agent(
             TaskModel(mind, question, name, allowance, connections),
             name=name,
-            output_type=_output_type(mind, question.form, has_tools=bool(tools)),
+            output_type=output_type(mind, question.form, has_tools=bool(tools)),
             instructions=question.instructions,
             retries=mind.retries,
             toolsets=[TaskTools(toolset_of(tools), answers)] if tools else [],
@@ -140,7 +140,7 @@ async def _call_tools(run: AgentRun[None, Any], node: CallToolsNode[None, Any], 
     return following
 
 
-def _output_type(mind: Mind, form: Any, *, has_tools: bool) -> Any:
+def output_type(mind: Mind, form: Any, *, has_tools: bool) -> Any:
     """All endpoints share one conversation. Many servers let a model call no tool once they enforce a schema."""
     if form is str:
         return str

@@ -398,7 +398,8 @@ def _about_proposal(event: ev.AnyEvent) -> str:
         case ev.BallotCast():
             ballot = event.ballot
             reason = f' "{ballot.reason}"' if ballot.reason else ""
-            return f"{ballot.voter} on {event.proposal}: {ballot.choice.value.replace('_', ' ')}{reason}"
+            caveat = ", but could not see the pictures" if ballot.missed_pictures else ""
+            return f"{ballot.voter} on {event.proposal}: {ballot.choice.value.replace('_', ' ')}{reason}{caveat}"
         case ev.AdviceGiven():
             return f"{event.advice.by} advises on {event.proposal}: {event.advice.choice.value.replace('_', ' ')}"
         case ev.VoterAdded():
@@ -434,6 +435,10 @@ def _about_budget(event: ev.BudgetRenewed | ev.BudgetRaised, proposals: Mapping[
 
 def _about_answer(event: ev.AnyEvent, proposal: Proposal | None) -> str | None:
     """An answer's result is stored as a trial, and its yes as a restart, but neither happens. None for other events."""
+    if isinstance(event, ev.TrialStarted) and event.plan is not None and event.plan.check is not None:
+        return f"{event.by} runs code to check {event.plan.check.proposal}"
+    if isinstance(event, ev.NodeTried) and event.tried.is_check:
+        return f"the check {event.proposal} has not run to its end: {event.tried.why}" if event.tried.why else ""
     if proposal is None or not proposal.is_answer:
         return None
     match event:

@@ -707,6 +707,8 @@ def _count(step: Step, message: ms.CastBallot) -> None:
         message.most_lost,
         message.most_cost,
         message.in_bulk,
+        checks=message.checks,
+        missed_pictures=message.missed_pictures,
     )
     if message.arguments or message.for_all:
         ballot = replace(ballot, arguments=message.arguments, for_all=message.for_all)

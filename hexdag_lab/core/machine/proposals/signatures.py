@@ -145,6 +145,8 @@ def _ballot_fields(state: RunState, message: ms.CastBallot) -> Claims:
     fields |= {"in_bulk": "yes"} if message.in_bulk else {}
     fields |= {"arguments": message.arguments} if message.arguments else {}
     fields |= {"for_all": "yes"} if message.for_all else {}
+    fields |= {"checks": " ".join(message.checks)} if message.checks else {}
+    fields |= {"missed_pictures": "yes"} if message.missed_pictures else {}
     return fields
 
 

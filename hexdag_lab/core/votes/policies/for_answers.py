@@ -14,7 +14,7 @@ from math import inf
 from typing import Literal, NamedTuple
 
 from hexdag_lab.core.dag.answer import MAX_ANSWERS
-from hexdag_lab.core.votes.agent import Seat
+from hexdag_lab.core.votes.agent import CHECKING_SECONDS, Seat
 from hexdag_lab.core.votes.ballot import OBJECTIONS, Ballot, Choice
 from hexdag_lab.core.votes.policy import (
     Ballots,
@@ -131,11 +131,18 @@ class AnswerVote(WrappingPolicy):
 
     def deadline(self, electorate: Electorate, after: float = -inf) -> float | None:
         """Return the policy's deadline, unless the answer waits for a person and would go on waiting after that."""
-        deadline = self.policy.deadline(electorate, after)
+        deadline = self.policy.deadline(self._with_time_for_checks(electorate), after)
         if deadline is None:
             return None
         is_decided_then = self.evaluate(self.ballots, electorate, deadline).verdict is not Verdict.PENDING
         return deadline if is_decided_then or self.late_agents(electorate, deadline) else None
+
+    def _with_time_for_checks(self, electorate: Electorate) -> Electorate:
+        """A named policy waits longer while an agent may be running code. A user's own deadline stays as it is."""
+        is_named = any(isinstance(rule, Deadline) and rule.waits_for_people for rule in rules_in(self.policy))
+        if not is_named or not any(seat.verifies and seat.id not in self.ballots for seat in electorate.seats):
+            return electorate
+        return replace(electorate, opened_at=electorate.opened_at + CHECKING_SECONDS)
 
     def late_agents(self, electorate: Electorate, now: float) -> tuple[str, ...]:
         """Return the agents that count as absent at a deadline: those for which alone the vote still waits."""

@@ -1,0 +1,46 @@
+"""Runs a voter's code on the inputs and the result of a proposed answer. See `core.machine.trials.checks`."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from hexdag_lab.core.base.field_types import encodable
+from hexdag_lab.core.base.secrets import masked_text
+from hexdag_lab.serialization import stored
+from hexdag_lab.worker.context import context
+from hexdag_lab.worker.services import current_services
+
+from .answer_inputs import inputs_for_code
+from .scratch import Scratch
+
+# In characters. Together they always fit into a report, so the core can read them from the journal.
+MAX_PRINTED = 4000
+MAX_ERROR = 1000
+NO_PLOTS = "[plots are not shown; print the numbers]"
+
+
+def run_check(inputs: dict[str, Any]) -> dict[str, Any]:
+    """The `run` function of a check. Return the fields of its `VoteCheck`; a fault of the machine is raised."""
+    ctx, services = context(), current_services.get()
+    check, computation = ctx.task.check, ctx.task.computation
+    assert check is not None
+    assert computation is not None
+    code_inputs = inputs_for_code(ctx, inputs)
+    variables = {**code_inputs.values, check.variable: stored.read(check.result, services.fetch)}
+    outcome = Scratch(ctx.task, services, variables, code_inputs.sources).run_cell(check.code)
+    printed = f"{outcome.printed}{NO_PLOTS}" if outcome.plots else outcome.printed
+    return {
+        "printed": _excerpt(printed, MAX_PRINTED),
+        "error": _excerpt(outcome.traceback, MAX_ERROR),
+        "seconds": outcome.seconds,
+        "is_sandboxed": computation.sandbox is not None,
+    }
+
+
+def _excerpt(text: str, most: int) -> str:
+    """Return the beginning and the end of a long text. It is masked first, since no mask would find half of a key."""
+    text = encodable(masked_text(text.rstrip()))
+    if len(text) <= most:
+        return text
+    half = most // 2
+    return f"{text[:half]}…\n[a part is cut]\n…{text[-half:]}"
