@@ -84,6 +84,7 @@ from hexdag_lab.worker.calls import as_model
 from hexdag_lab.worker.source import SourceText
 
 from . import answers as answer_api
+from . import deciding as deciding_api
 from . import file_check, runs, source_change
 from . import file_support as file_hooks
 from . import inbox as inbox_api
@@ -1333,6 +1334,33 @@ class Run:
         note_api.wait_for_plan(self.feed, node_name(node))
         change = note_api.with_note(self.dag, self._known(node), text)
         return self.proposed(by, change, masked_words(text), in_reply_to=in_reply_to)
+
+    def decide(
+        self,
+        name: str,
+        option: str | None,
+        *,
+        only: NodeRef | Iterable[NodeRef] | None = None,
+        by: Agent | str | None = None,
+        reason: str = "",
+    ) -> proposal_api.ProposalHandle:
+        """Propose an option for an assumption, in all answers that have it. They run again without a model.
+
+        Args:
+            name: The assumption.
+            option: One of its options. With `only`, None makes those answers follow the run's decision again.
+            only: The answers that get this option as their own, which later decisions for all leave alone.
+            by: A person. Defaults to the lab's owner.
+            reason: What voters read.
+
+        Raises:
+            NotAllowed: If `by` is not a person.
+            Refused: If the name or the option is unknown, or the name stands for two questions and `only` is missing.
+
+        Example:
+            >>> run.decide("refunds", "ignored")
+        """
+        return deciding_api.decide(self._connection, self._checked().run, name, option, only, by, reason)
 
     def remove_notes(
         self,

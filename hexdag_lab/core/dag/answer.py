@@ -109,10 +109,14 @@ class CodeAnswer:
     own: tuple[str, ...] = field(default=(), kw_only=True)  #: the assumptions that were decided for it alone
     #: the options with which the words were written and voted on, where a decision has set others since
     worded_options: FrozenDict[str] = field(default=FrozenDict(), kw_only=True)
+    #: that of `source` after such a decision, which is no edit
+    decided_digest: str = field(default="", kw_only=True)
     #: the decided assumptions that the node's earlier answer had, and this one lacks
     dropped: tuple[str, ...] = field(default=(), kw_only=True)
     #: the numbers of its words that were not found in the result; None if nobody has looked them up
     unsupported: tuple[str, ...] | None = field(default=None, kw_only=True)
+    rules: str = field(default="", kw_only=True)  #: the team's rules under which it was written
+    instructions: str | None = field(default=None, kw_only=True)  #: its agent's at that time; None in release 0.11
 
     def is_for(self, question: str, notes: Iterable[str]) -> bool:
         """Whether it answers the question with this digest, and follows these notes."""
@@ -126,12 +130,20 @@ class CodeAnswer:
 
     @property
     def is_edited(self) -> bool:
-        """Whether its code is no longer the one for which the words were written."""
-        return text_digest(self.source) != self.source_digest
+        """Whether its code is no longer the one for which the words were written, apart from decided options."""
+        return text_digest(self.source) not in (self.source_digest, self.decided_digest)
 
     def with_source(self, source: str) -> CodeAnswer:
         """Return it with a person's edit of the code."""
         return replace(self, source=source, reads_no_input=False)
+
+    def without_changes(self) -> CodeAnswer:
+        """Return what stays the same when people edit its code or decide its assumptions."""
+        nothing = FrozenDict[str]()
+        return replace(self.with_source(""), decided=nothing, own=(), worded_options=nothing, decided_digest="")
+
+    def differs_only_in_decisions(self, other: CodeAnswer) -> bool:
+        return not (self.is_edited or other.is_edited) and self.without_changes() == other.without_changes()
 
     def identity(self) -> bytes:
         """The canonical bytes that the digest of its node covers."""

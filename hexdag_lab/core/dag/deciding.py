@@ -73,8 +73,8 @@ def answer_with(answer: CodeAnswer, node: str, options: Mapping[str, str]) -> Co
     before.update(answer.worded_options)
     after = assumptions_in(source, node)
     worded = {name: before[name] for name in after if before[name] != after[name].option}
-    digest = answer.source_digest if answer.is_edited else text_digest(source)
-    return replace(answer, source=source, source_digest=digest, worded_options=FrozenDict(worded))
+    digest = "" if answer.is_edited else text_digest(source)
+    return replace(answer, source=source, decided_digest=digest, worded_options=FrozenDict(worded))
 
 
 def _shared(

@@ -28,6 +28,7 @@ from hexdag_lab.core.evidence.verdict_rule import verdict_of
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.budget.budget_requests import ASKER
+from hexdag_lab.core.machine.decisions import with_decisions
 from hexdag_lab.core.machine.evolve import evolve
 from hexdag_lab.core.machine.explain.diffs import proposal_diff
 from hexdag_lab.core.machine.explain.title import title_of
@@ -752,13 +753,13 @@ def _fitted_digests(state: RunState, proposal: Proposal, sent: Changeset) -> lis
 def _fitted_on_approval(proposal: Proposal, state: RunState) -> bytes | None:
     """The digest of a change without what others have added first, and of a reload with its late nodes.
 
-    It is None if more differs."""
+    Its answers follow the decisions that were applied meanwhile. It is None if more differs."""
     rebased = proposal.changeset.rebase(state.dag)
     if not isinstance(rebased, Changeset) or not keeps_ballots(state, rebased, proposal.changeset):
         return None
     if rebased.reloads:
         rebased = with_late_nodes(state, rebased, proposal)
-    return rebased.digest if isinstance(rebased, Changeset) else None
+    return with_decisions(state, proposal, rebased).digest if isinstance(rebased, Changeset) else None
 
 
 def _rows(first: int, last: int) -> str:

@@ -62,7 +62,7 @@ def version_of_answer(state: RunState, name: str) -> int:
     number = state.version
     for version in reversed(state.versions):
         spec = version.dag.nodes.get(name)
-        if spec is None or spec.answer is None or spec.answer.with_source(answer.source) != answer:
+        if spec is None or spec.answer is None or spec.answer.without_changes() != answer.without_changes():
             break
         number = version.number
     return number

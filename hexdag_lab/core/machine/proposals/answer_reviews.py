@@ -78,7 +78,9 @@ def approvers_of(state: RunState, name: str) -> tuple[str, ...] | None:
 def _is_origin(proposal: Proposal, answer: CodeAnswer | None) -> bool:
     """A revert may have brought an earlier answer back, and a person may have edited the code since."""
     # The same code and words may have been proposed for other data, and have had another vote.
-    return answer is not None and answer_in(proposal).with_source(answer.source).identity() == answer.identity()
+    return (
+        answer is not None and answer_in(proposal).without_changes().identity() == answer.without_changes().identity()
+    )
 
 
 def earlier_answer(state: RunState, proposal: Proposal) -> Proposal | None:

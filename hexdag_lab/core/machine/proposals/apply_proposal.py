@@ -21,6 +21,7 @@ from hexdag_lab.core.dag.conflict import Conflict
 from hexdag_lab.core.dag.structure.levels import reached
 from hexdag_lab.core.machine import effects as ef
 from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.decisions import with_decisions
 from hexdag_lab.core.machine.execution.holds import held_for_changes
 from hexdag_lab.core.machine.execution.readiness import current_wave
 from hexdag_lab.core.machine.questions.questions import resume
@@ -192,6 +193,8 @@ def _describe_update(
         if reloaded_change.reloads:
             return f"it now has the nodes of v{version}"
         return f"it now has the reloaded code of v{version}"
+    if merged_change is not voted_change and merged_change.intent.choice is not None:
+        return f"it now decides for the answers of v{version}"
     if merged_change is not voted_change:
         names = [name for name in merged_change.changed if merged_change.nodes[name] != voted_change.nodes[name]]
         return f"v{version} has other parameters for {', '.join(names)}, and it keeps them"
@@ -225,6 +228,7 @@ def apply_change(step: Step, id_: str, by: str) -> None:
     final_change = with_late_nodes(step.state, rebased, proposal) if rebased.reloads else rebased
     if isinstance(final_change, Conflict):
         return end_in_conflict(step, proposal, final_change, by)
+    final_change = with_decisions(step.state, proposal, final_change)
     # `_needed_new_vote` asks for a new vote if the final change differs from the proposal's. So make the two equal.
     if are_ballots_valid:
         proposal = replace(proposal, changeset=final_change)
@@ -400,7 +404,10 @@ def _commit_version(step: Step, proposal: Proposal, rebased: Changeset, effect: 
     # A study that has made the proposal, or a trial run before the vote, may have computed the new nodes already.
     reuse_study_results(step, proposal)
     inform_study(step, proposal.id)
-    reuse_trial_results(step, proposal.id)
+    # A result from before the vote does not hold for an answer that has got another option since.
+    tried_specs = step.state.proposals[proposal.id].changeset.new_specs
+    if all(spec.answer_code == tried_specs.get(name, spec).answer_code for name, spec in rebased.new_specs.items()):
+        reuse_trial_results(step, proposal.id)
     resume(step, proposal.id, ProposalState.APPLIED)
 
 

@@ -309,7 +309,8 @@ def _reasons_for_staleness(state: RunState, dag: Dag, event: ev.VersionCommitted
         reasons |= _readers_of_removed_nodes(state, dag, change)
     for name in sorted({down for up, down in change.edges if up in dag and down in dag}):
         reasons[name] = f"its inputs were changed in v{event.version}"
-    for name in change.changed:
+    # A decision reopens the answers whose options it changes. The others only record it.
+    for name in change.changed if change.intent.choice is None else ():
         if change.nodes[name].old != change.nodes[name].after:  # its digests before and after
             reasons[name] = _describe_edit(state, dag.entries[name].spec, event.version)
     for name, input_name in readers(dag, state.inputs, change).items():

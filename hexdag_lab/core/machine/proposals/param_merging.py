@@ -12,6 +12,7 @@ from hexdag_lab.core.dag.catalog import has_plain_params, key_of, operation_of
 from hexdag_lab.core.dag.changeset import Changeset, NodeChange
 from hexdag_lab.core.dag.code.source.text_nodes import is_text
 from hexdag_lab.core.dag.node import TEXT_PARAMS, NodeSpec
+from hexdag_lab.core.machine import decisions
 from hexdag_lab.core.machine.case_tests.results import test_of
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.step import TakesParams
@@ -25,6 +26,8 @@ def with_merged_params(state: RunState, proposal: Proposal, takes: TakesParams) 
     merged, this returns the very same changeset. `takes` tells whether a catalog's operation accepts some parameters.
     """
     change = proposal.changeset
+    if change.intent.choice is not None:  # a decision keeps the others' options, and reaches new answers too
+        return decisions.refreshed(state, change)
     merged_nodes = {}
     for name in change.changed:
         # A node that cannot be merged stays as proposed, and the rebase then reports its conflict.

@@ -201,9 +201,10 @@ class Differ:
         old_text, new_text = _answer_text(old), _answer_text(new)
         if old_text == new_text:
             new_text += "\n# The code is the same. Only the words, or the data that they are about, are new."
+        context = 2 if old and new and old.differs_only_in_decisions(new) else len(old_text)
         old_name = f"{self._old_label}/{name}" if old else "/dev/null"
         new_name = f"{self._new_label}/{name}" if new else "/dev/null"
-        self._sections.append(_unified(old_text, new_text, old_name, new_name, context=len(old_text)))
+        self._sections.append(_unified(old_text, new_text, old_name, new_name, context=context))
 
     def _is_worded(self, *sides: Entry | None) -> bool:
         if self._known is None:
@@ -433,7 +434,9 @@ class Differ:
 def _answer_text(answer: CodeAnswer | None) -> str:
     if answer is None:
         return ""
-    code = masked_code(answer.source).rstrip()
+    lines = [f'# Decided for all answers: {name} = "{option}"' for name, option in answer.decided.items()]
+    lines += [f"# Decided for this answer alone: {name}" for name in answer.own]
+    code = "\n".join([*lines, masked_code(answer.source).rstrip()])
     return code if answer.sandbox is not None else f"# This code runs without a sandbox.\n{code}"
 
 
