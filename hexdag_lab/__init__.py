@@ -78,6 +78,7 @@ if TYPE_CHECKING:
     from .judge.plain_files.reporting.report import Report
     from .lab import Experiment, Lab, ProposalHandle, Queue, Run, SharedDraft, Study
     from .lab.imported_graphs import from_delayed, from_functions, from_hexdag
+    from .lab.readings import Assumption
     from .runtime.notices.webhook import Webhook
     from .scores.score import Score, score
     from .serialization.picture import Picture
@@ -90,6 +91,7 @@ __version__ = "0.11.0"
 __all__ = [
     "Agent",
     "AlreadyDecided",
+    "Assumption",
     "Ballot",
     "Budget",
     "CallRejected",
@@ -220,6 +222,7 @@ _NAMES = {
     ".core.evidence.evidence": "Evidence",
     ".core.evidence.finding": "Finding",
     ".lab.imported_graphs": "from_delayed from_functions from_hexdag",
+    ".lab.readings": "Assumption",
     ".judge.plain_files.check": "check",
     ".judge.plain_files.history": "history",
     ".judge.plain_files.improve": "improve",

@@ -91,6 +91,7 @@ from . import inbox as inbox_api
 from . import notes as note_api
 from . import proposal as proposal_api
 from . import question as question_api
+from . import readings as reading_api
 from . import trial as trial_api
 from . import turn as turn_api
 from .admin import disk, saved_votes
@@ -478,6 +479,28 @@ class Run:
         result = self.result(name)
         self._connection.keep_results_of(self.id)  # only a stored input has the digest that tells whether it is equal
         return answer_api.words_of(self.state, name, result)
+
+    def assumptions(self, node: NodeRef, *, timeout: float | None = None) -> dict[str, reading_api.Assumption]:
+        """Return what a node's answer assumes, by name, with the result that each option gives.
+
+        This waits for the node. Then its code runs once with each other option, without a model, and those results are
+        kept until its code or data change. The run itself stays as it is.
+
+        Args:
+            node: The node's name or function.
+            timeout: The maximum number of seconds to wait.
+
+        Raises:
+            HexdagError: If the node has failed.
+            Refused: If a result is missing, and no process leads the run.
+            TimeoutError: After `timeout` seconds.
+            UnknownNode: If there is no such node.
+
+        Example:
+            >>> run.assumptions("lost")["returned"].results
+        """
+        note_api.wait_for_plan(self.feed, node_name(node))
+        return reading_api.assumptions_of_node(self, self._known(node), timeout)
 
     def results(self) -> dict[str, Any]:
         """Return the results so far, by node. If some are outdated, a `StaleWarning` says why."""

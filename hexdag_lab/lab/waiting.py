@@ -263,8 +263,7 @@ def is_at_standstill(state: RunState) -> bool:
         return False
     if state.status is RunStatus.PAUSED:
         return True
-    is_trying = any(not trial.over for trial in state.trials.values())
-    if is_trying or state.dues or _needs_worker(state):
+    if state.open_trials() or state.dues or _needs_worker(state):
         return False
     has_votes = any(proposal.state is ProposalState.OPEN for proposal in proposals)
     return has_votes or any(state.open_questions()) or bool(open_holds(state) or _without_login(state))

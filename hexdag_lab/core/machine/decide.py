@@ -62,7 +62,7 @@ from .steps.inheritance import inherit, learn_of_failed_runs
 from .steps.replies import may_lose_calls
 from .studies import file_data, money, opening, requests, study
 from .trials import checks as voter_checks
-from .trials import trials
+from .trials import reading_queue, trials
 
 
 def decide(state: RunState, message: ms.Message) -> tuple[list[ev.AnyEvent], list[ef.Effect]]:
@@ -142,6 +142,8 @@ def _follow_up(step: Step, old_state: RunState, message: ms.Message) -> None:
         turns.follow_up(step, old_state)
         holding.begin_holds(step)
         holding.end_holds(step)
+    if step.state.readings:
+        reading_queue.follow(step, old_state, message)
 
 
 def _follow_up_proposals(step: Step, old_state: RunState, message: ms.Message) -> None:

@@ -1137,6 +1137,23 @@ class NodeTried(Event):
 
 
 @record
+class ReadingAsked(Event):
+    """Somebody wants to see what answers give with other options."""
+
+    trial: str
+    plan: TrialPlan
+
+
+@record
+class ReadingMoved(Event):
+    """An answer has started or ended in a reading, or waits again."""
+
+    trial: str
+    node: str
+    tried: Tried
+
+
+@record
 class TrialProgressed(Event):
     """A node in a trial has sent the report `number` of its `items`, or a tool call or a question has a new state."""
 
@@ -1178,13 +1195,14 @@ AnyEvent = (
     | ChangeWentWrong | OutcomeRecorded | OptionsSet
     | CaseEnded | CaseRetried | CasesAdded | CasesArchived | CasesLeased | CasesMoved
     | LoadDue | PollRequested | PollStarted | ProbeDue | QueueTermsSet | StageEnded | WalkerChanged
+    | ReadingAsked | ReadingMoved
     | CaseListens | CaseReceived | DeadlinesPassed | ListenerLeft | MessagesPassedOver | StepsRepeated
 )  # fmt: skip
 
 #: internal bookkeeping: agents' hooks are not called for these
 UNHOOKED = (
     CaseJobChanged, CaseTestCharged, CaseTested, OutcomeRecorded, HoldFailed, HoldsPaused, HoldsResumed,
-    ResultsHidden,
+    ResultsHidden, ReadingAsked, ReadingMoved,
     GoalChecked, JournalRepaired, NoteMissed, NotesRead, CallSkipped,
     ShardChanged, SpendingAllowed, SpendingExpected, SpendingHeld, TrialProgressed, TurnBegan, TurnEnded,
     ActionAdopted, CasesMatched, ItemsReturned, KeysRenamed, MatchClosed, CaseRated, CasesChecked, ChecksSet,

@@ -75,7 +75,7 @@ from .steps.evolve_restarts import RESTARTS
 from .steps.evolve_steps import STEPS, without_ended_waits
 from .steps.record import StepRecord
 from .studies import evolve_studies
-from .trials import evolve_record
+from .trials import evolve_record, reading_queue
 from .trials.record import WHOLE_PROPOSAL, TrialRecord
 
 REMEMBERED = 4  #: earlier submissions of a node whose executions may still be reported
@@ -680,7 +680,7 @@ def _cancel_trials(state: RunState, why: str) -> RunState:
     for id_, trial in state.trials.items():
         nodes = dict(trial.nodes)
         for name, node in trial.nodes.items():
-            if node.state not in SETTLED:
+            if node.state not in SETTLED and id_ not in state.readings:  # those go on while the run rests
                 nodes[name] = replace(node, state=NodeState.CANCELLED, why=why)
         trials[id_] = replace(trial, nodes=FrozenDict(nodes))
     return state._replace(trials=FrozenDict(trials))
@@ -766,6 +766,7 @@ def _evolver_tables() -> Iterator[Mapping[type, Evolver]]:
     yield {ev.StepsRepeated: evolve_repeats.steps_repeated, **evolve_cases.CASES}
     yield {ev.ResultsHidden: hiding.results_hidden}
     yield evolve_queue.QUEUES
+    yield reading_queue.READINGS
     yield dict.fromkeys((ev.ChangeWentWrong, ev.OutcomeRecorded), evolve_watches.verdict_reached)
     yield evolve_tests.CASE_TESTS
     yield evolve_studies.STUDIES

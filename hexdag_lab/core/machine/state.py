@@ -237,6 +237,7 @@ class RunState(NamedTuple):
     ledger: CallLedger = CallLedger()  #: the run's calls of language models
     steps: StepRecord = StepRecord()  #: what each scope has done, and what it waits for
     trial_records: FrozenDict[TrialRecord] = FrozenDict()  #: trial -> its plan, items and steps
+    readings: tuple[str, ...] = ()  #: the trials with other options that are not over, oldest first
 
     #: the nodes whose results were hidden after their code was stored, until they get other code
     hidden: frozenset[str] = frozenset()
@@ -389,7 +390,11 @@ class RunState(NamedTuple):
     @property
     def is_trying(self) -> bool:
         """Whether a trial without a proposal is under way, which keeps the run awake."""
-        return any(id_ not in self.proposals and not trial.over for id_, trial in self.trials.items())
+        return any(id_ not in self.proposals for id_ in self.open_trials())
+
+    def open_trials(self) -> list[str]:
+        """The trials that are not over, without readings, which are no work of the run."""
+        return [id_ for id_, trial in self.trials.items() if not trial.over and id_ not in self.readings]
 
     def open_answers(self) -> list[Proposal]:
         """The answers of agents that compute which are not decided yet."""

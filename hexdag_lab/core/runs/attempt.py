@@ -157,6 +157,9 @@ class Task(NamedTuple):
     reruns: int = 0
     failures: int = 0
 
+    # -- A trial: whether an answer runs with other options
+    is_reading: bool = False
+
     @property
     def id(self) -> AttemptId:
         """Identifies the attempt, in the pool and in its reports."""

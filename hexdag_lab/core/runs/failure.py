@@ -9,6 +9,8 @@ from hexdag_lab.core.base.safe_text import safe
 
 from .value import ValueRef
 
+OPTION_FAILED = "OptionFailed"  #: the kind if the code of an answer fails in a reading. The message is its error
+
 
 @record
 class Failure:

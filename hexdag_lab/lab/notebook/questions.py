@@ -28,6 +28,8 @@ from .taken_variables import TakenVariables
 if TYPE_CHECKING:
     from IPython.core.interactiveshell import ExecutionInfo, ExecutionResult, InteractiveShell
 
+    from hexdag_lab.lab.readings import Assumption
+
     from .copied_answers import CopiedAnswer
 
 
@@ -40,6 +42,8 @@ class AnsweringRun(Protocol):
     def result(self, name: str, /) -> Any: ...
 
     def explanation(self, node: str, /, *, fresh: bool, timeout: float | None) -> str: ...
+
+    def assumptions(self, node: str, /, *, timeout: float | None) -> dict[str, Assumption]: ...
 
 
 class AskedQuestion(Node[..., Any]):
@@ -101,6 +105,15 @@ class AskedQuestion(Node[..., Any]):
         """
         self.result(timeout)
         return self._run.explanation(self.name, fresh=fresh, timeout=timeout)
+
+    def assumptions(self, timeout: float | None = None) -> dict[str, Assumption]:
+        """Wait for the answer, and return what it assumes, by name, with the result that each option gives.
+
+        Args:
+            timeout: The maximum number of seconds to wait for the result, and again for the other options.
+        """
+        self.result(timeout)
+        return self._run.assumptions(self.name, timeout=timeout)
 
     def __call__(self, *args: Any, **kwargs: Any) -> NoReturn:
         fix = f"use {self.name}.result(); for other data, run its cell again, or press Take the code"

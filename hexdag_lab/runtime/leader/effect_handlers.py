@@ -80,7 +80,8 @@ class EffectHandlers:
         self._delete_replaced_polls(run, state)  # a queue's source is called again and again, and keeps one result
         for effect in effects:
             self._start(run, effect, state)
-        if state.resting and events:  # it has come to rest, or changed while resting: free its data in the pool
+        # It has come to rest, or changed while resting: free its data in the pool, unless readings still run there.
+        if state.resting and events and not state.readings:
             self.queues.add(run, partial(self._end, run, state))
         else:
             self._forget_stored_results(run, state, events)

@@ -161,4 +161,4 @@ def _has_work(state: RunState) -> bool:
     """Whether a run or a study needs workers."""
     if state.study is not None:
         return not state.resting
-    return state.left > 0 or any(not trial.over for trial in state.trials.values())
+    return state.left > 0 or bool(state.open_trials())

@@ -21,7 +21,7 @@ def output_of_node(state: RunState, node: str, read: ReadResultOf) -> AnswerOutp
     """Return the output that has come with a node's present result; an empty one if the node has no answer."""
     if state.nodes[node].output is None or (answer := answer_of_node(state, node)) is None:
         return AnswerOutput()
-    return _output_in(state.nodes[node], node, read, is_hidden=answer.is_hidden)
+    return output_in(state.nodes[node], node, read, is_hidden=answer.is_hidden)
 
 
 def proposed_output(state: RunState, proposal: Proposal, read: ReadResultOf) -> AnswerOutput:
@@ -30,10 +30,10 @@ def proposed_output(state: RunState, proposal: Proposal, read: ReadResultOf) -> 
     trial = state.trials.get(proposal.id)
     if answer is None or trial is None or answer.node not in trial.nodes:
         return AnswerOutput()
-    return _output_in(trial.nodes[answer.node], answer.node, read, is_hidden=answer.is_hidden)
+    return output_in(trial.nodes[answer.node], answer.node, read, is_hidden=answer.is_hidden)
 
 
-def _output_in(record: NodeRecord | Tried, node: str, read: ReadResultOf, *, is_hidden: bool) -> AnswerOutput:
+def output_in(record: NodeRecord | Tried, node: str, read: ReadResultOf, *, is_hidden: bool) -> AnswerOutput:
     if record.state is not NodeState.SUCCEEDED or record.output is None or record.output.codec != "json":
         return AnswerOutput()
     try:

@@ -1,13 +1,14 @@
-"""What has changed between two results, as far as screens show them."""
+"""What has changed between two results, as far as screens show them: all of it, or the most telling change."""
 
 from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple, TypeVar
 
 from hexdag_lab.core.base.wording import counted
+from hexdag_lab.serialization.preview_tables import shortened
 
 from .finding_data import ResultPart, ResultTable
 from .table_cells import is_label_name, is_same_number
@@ -16,6 +17,11 @@ Key = TypeVar("Key")
 ColumnPair = tuple[int, int]  #: of a column, in the later table and in the earlier one
 
 _PERIOD = re.compile(r"(^|[ _])(quarter|month|week|weekday|day|hour)$", re.IGNORECASE)
+_NUMBER = re.compile(r"-?\d+(?:\.\d+)?(?:e[-+]?\d+)?")
+
+MAX_SINGLED = 4  #: changed values, of which one can stand for the rest
+MAX_QUOTED = 40  #: characters of a value or a label in a line
+NEARLY = 0.9  #: of the largest change. A count and its share move alike, and rounding must not pick between them
 
 
 class ResultChanges(NamedTuple):
@@ -23,18 +29,98 @@ class ResultChanges(NamedTuple):
     summary: str  #: "The chart is new, and 12 of 16 values have changed."
 
 
+class TellingChange(NamedTuple):
+    """One changed value that stands for all. Without `now` and `then`, the label says how much has changed."""
+
+    label: str
+    now: str = ""
+    then: str = ""
+
+    @property
+    def text(self) -> str:
+        if self.now == self.then:
+            return self.label
+        return ": ".join(filter(None, (self.label, f"{self.now or 'nothing'} → {self.then or 'nothing'}")))
+
+
 def compare_results(later: Sequence[ResultPart], earlier: Sequence[ResultPart]) -> ResultChanges:
     """Pair the parts by kind and name, and the cells of tables by the labels of their row and their column."""
+    parts, counts = _marked_parts(later, earlier)
+    return ResultChanges(parts, _summary(counts))
+
+
+def most_telling_change(later: Sequence[ResultPart], earlier: Sequence[ResultPart]) -> TellingChange | None:
+    """Return "lost: 174 → 121" if few values differ, or else "6 of 9 values"; None if nothing that is shown differs."""
+    _, counts = _marked_parts(later, earlier)
+    pairs = [(part, old) for part, old in _paired(later, earlier) if part is not None and old is not None]
+    for part, old in pairs:  # the first rows of long tables say little about the rest
+        if "table" in part and part["text"] != old["text"] and (part["table"]["is_cut"] or old["table"]["is_cut"]):
+            return TellingChange(part["name"], old["text"], part["text"])
+    if len(later) == len(earlier) == 1 and not pairs and all(map(_is_quotable, (*later, *earlier))):
+        return TellingChange("", earlier[0]["text"], later[0]["text"])  # such as a number that becomes None
+    changes = [change for part, old in pairs for change in _changed_values(part, old)]
+    shapes = [
+        f"{counted(counts[f'{how} {noun}s'], noun)} {how}"
+        for noun in ("row", "column", "part")
+        for how in ("new", "gone")
+        if counts[f"{how} {noun}s"]
+    ]
+    if 0 < len(changes) <= MAX_SINGLED and not shapes and not counts["cut"]:
+        largest = max(map(_size_of, changes))
+        return next(change for change in changes if _size_of(change) >= NEARLY * largest)
+    values = f"{counts['changed values']:,} of {counted(counts['values'], 'shown value' if counts['cut'] else 'value')}"
+    clauses = [values] if counts["changed values"] else []
+    clauses += [*shapes, *(f"another {noun}" for noun in ("chart", "text") if counts[f"{noun}s"])]
+    return TellingChange(", ".join(clauses)) if clauses else None
+
+
+def _is_quotable(part: ResultPart) -> bool:
+    return part["kind"] in ("number", "text") and len(part["text"]) <= MAX_QUOTED and "\n" not in part["text"]
+
+
+def _changed_values(part: ResultPart, earlier: ResultPart) -> Iterator[TellingChange]:
+    if "table" not in part:
+        if part["text"] != earlier["text"] and _is_quotable(part) and _is_quotable(earlier):
+            yield TellingChange(part["name"], earlier["text"], part["text"])
+        return
+    table, _, labels = _marked_table(part["table"], earlier["table"])
+    has_one_column = len(table["heads"]) - len(labels) == 1
+    for number, place, text in table["was"]:
+        row, head = table["rows"][number], table["heads"][place]
+        names = [part["name"], *(row[label] for label in labels), "" if has_one_column and head == "value" else head]
+        texts = (", ".join(filter(None, names)), text, row[place])
+        yield TellingChange(*(shortened(text, MAX_QUOTED) for text in texts))
+
+
+def _size_of(change: TellingChange) -> float:
+    """Return the share by which a number has moved. A text, such as the name of a winner, has changed wholly."""
+    old, new = (_NUMBER.search(text.replace(",", "").replace("\N{MINUS SIGN}", "-")) for text in change[1:])
+    if old is None or new is None:
+        return 1.0
+    now, then = float(old[0]), float(new[0])
+    share = abs(then - now) / max(abs(now), abs(then)) if now != then else 0.0
+    return share if share < 1.0 else 1.0  # also for a number that no float can hold
+
+
+def _paired(
+    later: Sequence[ResultPart], earlier: Sequence[ResultPart]
+) -> Iterator[tuple[ResultPart | None, ResultPart | None]]:
     unpaired = dict(zip(_numbered((part["kind"], part["name"]) for part in earlier), earlier, strict=True))
+    for key, part in zip(_numbered((part["kind"], part["name"]) for part in later), later, strict=True):
+        yield part, unpaired.pop(key, None)
+    yield from ((None, part) for part in unpaired.values())
+
+
+def _marked_parts(later: Sequence[ResultPart], earlier: Sequence[ResultPart]) -> tuple[list[ResultPart], Counter[str]]:
     parts: list[ResultPart] = []
     counts: Counter[str] = Counter()
-    for key, part in zip(_numbered((part["kind"], part["name"]) for part in later), later, strict=True):
-        parts.append(_marked(part, unpaired.pop(key, None), counts))
-    for part in unpaired.values():
-        if part["kind"] != "remark":
+    for part, old in _paired(later, earlier):
+        if part is not None:
+            parts.append(_marked(part, old, counts))
+        elif old is not None and old["kind"] != "remark":
             counts["gone parts"] += 1
-            parts.append({"kind": "remark", "name": part["name"], "text": f"The earlier {_noun(part)} is gone."})
-    return ResultChanges(parts, _summary(counts))
+            parts.append({"kind": "remark", "name": old["name"], "text": f"The earlier {_noun(old)} is gone."})
+    return parts, counts
 
 
 def _numbered(keys: Iterable[Key]) -> list[tuple[Key, int]]:
@@ -60,7 +146,7 @@ def _marked(part: ResultPart, earlier: ResultPart | None, counts: Counter[str]) 
         counts["new parts"] += 1
         return {**part, "change": "is new"}
     if "table" in part:
-        table, table_counts = _marked_table(part["table"], earlier["table"])
+        table, table_counts, _ = _marked_table(part["table"], earlier["table"])
         table_counts["resized"] = part["text"] != earlier["text"] and not table_counts.keys() & _SHAPE_CHANGES
         table_counts["cut"] = part["table"]["is_cut"] or earlier["table"]["is_cut"]
         counts.update(table_counts)
@@ -75,7 +161,8 @@ def _marked(part: ResultPart, earlier: ResultPart | None, counts: Counter[str]) 
 _SHAPE_CHANGES = {"new rows", "gone rows", "new columns", "gone columns"}
 
 
-def _marked_table(table: ResultTable, earlier: ResultTable) -> tuple[ResultTable, Counter[str]]:
+def _marked_table(table: ResultTable, earlier: ResultTable) -> tuple[ResultTable, Counter[str], list[int]]:
+    """Return a table with its changes, their counts, and the places of the columns that name its rows."""
     places = {key: place for place, key in _heads(earlier)}
     columns = [(place, places.pop(key, None)) for place, key in _heads(table)]
     shared = [(place, old_place) for place, old_place in columns if old_place is not None]
@@ -94,7 +181,7 @@ def _marked_table(table: ResultTable, earlier: ResultTable) -> tuple[ResultTable
     counts = Counter({"values": values, "changed values": len(was), "new rows": len(new_rows)})
     counts.update({"gone rows": len(earlier_rows), "new columns": len(columns) - len(shared)})
     counts["gone columns"] = len(places)
-    return {**table, "was": was, "new_rows": new_rows}, +counts
+    return {**table, "was": was, "new_rows": new_rows}, +counts, [place for place, _ in labels]
 
 
 def _is_same(table: ResultTable, place: int, one: str, other: str) -> bool:

@@ -15,6 +15,7 @@ from hexdag_lab.core.base.errors import NoRetry, SchemaError
 from hexdag_lab.core.base.secrets import masked_text, masked_words
 from hexdag_lab.core.dag.answer import REPAIR, steer_call
 from hexdag_lab.core.dag.code.proposed_text.answer_function import parameters_in, python_name
+from hexdag_lab.core.runs.failure import OPTION_FAILED, Failure
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.serialization import stored, values
 from hexdag_lab.serialization.answer_output import AnswerOutput
@@ -38,6 +39,8 @@ def run_answer(inputs: dict[str, Any]) -> Any:
     code_inputs = inputs_for_code(ctx, inputs)
     scratch = Scratch(ctx.task, services, code_inputs.values, code_inputs.sources)
     outcome = call_answer(ctx, scratch, ctx.task.computation.answer.source)
+    if outcome.error and ctx.task.is_reading:
+        raise ExplainedFailure(Failure(OPTION_FAILED, masked_text(outcome.error)))
     if outcome.error:
         fix = steer_call(ctx.task.run, ctx.node, REPAIR)
         error = SchemaError(f"the code of {ctx.node} has failed: {outcome.error}; to ask for a repair, call {fix}")

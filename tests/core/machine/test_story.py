@@ -225,6 +225,8 @@ SENTENCES = [
     (ev.ProposalMade(1, 0.0, Proposal("p1", "ada", CHANGE, 1)), "ada proposes p1: +1 node, ~1 node"),
     (ev.BallotCast(1, 0.0, "p1", Ballot(Choice.APPROVE, "", "bob")), "bob on p1: approve"),
     (ev.TrialProgressed(1, 0.0, "p1", "a", 1), ""),
+    (ev.ReadingAsked(1, 0.0, "r/reading-1", ev.TrialPlan(("a",))), ""),
+    (ev.ReadingMoved(1, 0.0, "r/reading-1", "a", Tried(NodeState.SUCCEEDED, -1)), ""),
     (ev.SpendingHeld(1, 0.0, "a", 1, by="bob"), "bob stops a"),
     (ev.SpendingExpected(1, 0.0, FrozenDict({"a": Fraction(1)}), "bob"), ""),
     (ev.SpendingAllowed(1, 0.0, ("a",), "bob"), "bob lets a go on"),

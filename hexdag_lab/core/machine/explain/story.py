@@ -266,7 +266,7 @@ def _about_run(event: ev.AnyEvent, node: str | None) -> str:  # noqa: C901
         case ev.FilesMarked():
             marks = {name: why for name, why in event.why.items() if node in (None, name)}
             return "; ".join(f"{name}: {why or 'its files are as they were'}" for name, why in marks.items())
-        case ev.ResultsSought():
+        case ev.ReadingAsked() | ev.ResultsSought():
             return ""
         case ev.ResultsLost():
             return _named(node, [name for name, _ in event.nodes], "lost with the workers that had the result")
@@ -363,7 +363,7 @@ def _about_node(event: ev.AnyEvent) -> str:  # noqa: C901
             return f"{event.by} stops {name}"
         case ev.SpendingHeld():
             return f"{name} asks first, because its new calls would cost about {dollars(event.cost)}"
-        case ev.TrialProgressed():
+        case ev.TrialProgressed() | ev.ReadingMoved():
             return ""
         case ev.NodeTried():
             verbs = {"RUNNING": "is tried", "SUCCEEDED": "worked in the trial", "FAILED": "failed in the trial"}

@@ -55,7 +55,9 @@ def _decide_items(step: Step, m: ms.CallsReported) -> int:
 
 def _running_trial(step: Step, m: ms.CallsReported) -> str | None:
     id_ = trial_of(step.state, m.node, m.fence)
-    return id_ if id_ is not None and step.state.trials[id_].nodes[m.node].state is NodeState.RUNNING else None
+    if id_ is None or id_ in step.state.readings:  # a reading gets no model and no tool
+        return None
+    return id_ if step.state.trials[id_].nodes[m.node].state is NodeState.RUNNING else None
 
 
 def _record_ends(step: Step, id_: str, m: ms.CallsReported) -> None:

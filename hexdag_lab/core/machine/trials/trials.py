@@ -37,7 +37,7 @@ from hexdag_lab.core.votes.ballot import Ballot, Choice
 from hexdag_lab.core.votes.policies.people import opinion_of
 from hexdag_lab.core.votes.policy import Verdict
 
-from . import rewind
+from . import reading_queue, rewind
 from .record import WHOLE_PROPOSAL, TrialPlan
 
 WAITS = "it waits for people or agents, and a trial is one attempt"
@@ -47,6 +47,8 @@ HAS_EFFECTS = "it has effects=True, and this is a trial"
 def try_out(step: Step, m: ms.TryOut) -> None:
     """Starts a trial, in which a person runs the nodes of a proposal, or new code of their own, once."""
     state, id_, plan = step.state, m.proposal, m.plan or WHOLE_PROPOSAL
+    if plan.options:
+        return reading_queue.ask(step, id_, plan)
     refused = refusal_to_try(state, m, step.at) if plan.changeset is None else _barred_without_proposal(state, m)
     if refused := refused or signatures.why_invalid(state, m, step.at):
         return step.reply(refused)
@@ -303,19 +305,24 @@ def report(step: Step, m: Any) -> None:
     ]
     if isinstance(m, ms.Checkpointed):
         return step.act(ef.Answer(m.worker, m.node, m.fence, m.number, bool(found)))
-    if not found or step.state.resting:
+    if not found:
         return None
     id_, name, tried = found[0]
+    is_reading = id_ in step.state.readings
+    if step.state.resting and not is_reading:
+        return None
     rewound = rewind.RewoundPass.of(step.state, name, m.fence)
     if isinstance(m, ms.Succeeded) and rewound is not None and rewound.left:
         return fail(step, id_, name, "Diverged", rewound.why_diverged("ends"))
     ended = _ended(tried, m)
-    if ended is not None:
-        note_tried(step, id_, name, ended)
-        if isinstance(m, ms.Succeeded):
-            step.act(ef.Forget(((name, m.fence),)))
-        _go_on(step, id_)
-    return None
+    if ended is None:
+        return None
+    if isinstance(m, ms.Succeeded):
+        step.act(ef.Forget(((name, m.fence),)))
+    if is_reading:
+        return reading_queue.note_reading(step, id_, name, ended)
+    note_tried(step, id_, name, ended)
+    return _go_on(step, id_)
 
 
 def _ended(tried: Tried, m: Any) -> Tried | None:
