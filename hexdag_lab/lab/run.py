@@ -92,6 +92,7 @@ from . import notes as note_api
 from . import proposal as proposal_api
 from . import question as question_api
 from . import readings as reading_api
+from . import report as report_api
 from . import trial as trial_api
 from . import turn as turn_api
 from .admin import disk, saved_votes
@@ -119,6 +120,7 @@ from .study import study as study_api
 from .study import terms as study_terms
 from .study.links import StudyLinks
 from .trial_plans import AS_RECORDED, plan_for_code, rewind_of
+from .unsupported import unsupported_numbers
 from .waiting import await_previews, awaited, is_at_standstill, notice_look, people_only, undecided, wait
 
 if TYPE_CHECKING:
@@ -501,6 +503,27 @@ class Run:
         """
         note_api.wait_for_plan(self.feed, node_name(node))
         return reading_api.assumptions_of_node(self, self._known(node), timeout)
+
+    def unsupported(self, node: NodeRef) -> list[str]:
+        """Return the numbers in an answer's words, or in a memo, that are not in the result.
+
+        Old words are looked up in the present result, and a memo in all results above it. Numbers from the question,
+        the notes and the rules count as found. A number that was found may still be used wrongly.
+
+        Args:
+            node: The node's name or function.
+
+        Returns:
+            The numbers as they are written, such as `["38.4%"]`. Any other node has none.
+
+        Raises:
+            NotFinished: If the node has no result.
+            UnknownNode: If there is no such node.
+        """
+        name = self._known(node)
+        self.result(name)
+        self._connection.keep_results_of(self.id)  # only a stored input has the digest that tells whether it is equal
+        return unsupported_numbers(self.view, name)
 
     def results(self) -> dict[str, Any]:
         """Return the results so far, by node. If some are outdated, a `StaleWarning` says why."""
@@ -1738,7 +1761,14 @@ class Run:
             raise results_shown.refused((a, b))
         return results_shown.nodes_compared(self.view, self.node(a).name, self.node(b).name)
 
-    def report(self, path: str | PathLike[str]) -> Path:
+    def report(
+        self,
+        path: str | PathLike[str],
+        *,
+        title: str | None = None,
+        answers: NodeRef | Iterable[NodeRef] | None = None,
+        fresh: bool = False,
+    ) -> Path:
         """Write the run into one HTML file: its goal, its answer and findings, what people decided, and how it went.
 
         The file needs no server. The report of a notebook's or script's study has the verdict, the diff, the cells and
@@ -1746,16 +1776,26 @@ class Run:
 
         Args:
             path: The file to write.
+            title: The heading. Defaults to the goal, or to the only question.
+            answers: The nodes to show, in this order. Defaults to all. A table of over 20 rows that feeds another
+                answer is shown only if it is named here.
+            fresh: First ask for new words where they are old, and have answers checked against changed rules.
 
         Returns:
             Its path.
 
         Raises:
             OSError: If the file cannot be written.
+            Refused: If a request for new words is turned down.
+            UnknownNode: If `answers` names no node of this run.
         """
+        names = None if answers is None else tuple(dict.fromkeys(map(self._known, report_api.listed_answers(answers))))
+        options = report_api.ReportOptions(report_api.checked_title(title), names)
+        if fresh:
+            report_api.renew_answers(self._connection, self.id, names)
         file_check.check_files(self._connection, self.id)  # the report says whether an answer is on the present data
         file = Path(path)
-        file.write_text(screens.show(self, "report"), "utf-8")
+        file.write_text(screens.show((self, options), "report"), "utf-8")
         return file
 
     def pull(self, path: str | PathLike[str], *, check: bool = False) -> str:

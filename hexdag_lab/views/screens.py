@@ -17,6 +17,7 @@ from hexdag_lab.lab.kernel import in_kernel
 from hexdag_lab.lab.lab import lab_of
 from hexdag_lab.lab.notebook.live_graph import LiveGraph
 from hexdag_lab.lab.queues.cell import CellsBehind
+from hexdag_lab.lab.report import ReportOptions
 from hexdag_lab.lab.run import run_holding, run_of_trial
 from hexdag_lab.lab.trial import TrialHandle
 from hexdag_lab.runtime.publish.call_list import CallList
@@ -54,10 +55,10 @@ def render(value: object, screen: Screen) -> Any:
             from .session.user_session import Identity
 
             return WorkbenchWidget(lab, Identity(lab.owner.id, "notebook"))
-        case "report", Run() as run:
+        case "report", (Run() as run, ReportOptions() as options):
             from .session.reports import report_of
 
-            return report_of(run, lab_of(run).owner.id)
+            return report_of(run, lab_of(run).owner.id, options)
         case "cell", CellsBehind() as behind:
             from .notebook.version_offers import display_queue_offer
 

@@ -636,7 +636,7 @@ def call_in_time(
     Time spent on imports or on waiting for people does not count towards the timeout.
     """
     context = copy_context()  # with a timeout, the call runs on another thread, which needs these context variables
-    if task.computation is not None:
+    if task.computation is not None or task.memo is not None:
         context.run(current_services.set, services)
     import_clock = clock.get()
     slot_claim = services.seat or SlotClaim(function_of(task))  # there is no `seat` outside of a pool

@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import suppress
 from fnmatch import fnmatchcase
 from functools import partial
 from typing import Any
@@ -19,24 +20,34 @@ from hexdag_lab.agents.models.config import (
 from hexdag_lab.agents.prompts.context import (
     code_of,
     framed_lines,
+    framed_whole,
     nearest,
     neighbourhood,
 )
+from hexdag_lab.agents.prompts.data_text import value_text
 from hexdag_lab.agents.prompts.run_inputs import DescribedInputs, RunInput
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.wording import and_more, natural
 from hexdag_lab.core.dag.code.secrets import masked
 from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.deciding import assumptions_of
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.tasks import taker_of, tasks_for
+from hexdag_lab.core.machine.answers import why_words_are_stale
+from hexdag_lab.core.machine.memos import number_sources
+from hexdag_lab.core.machine.proposals.answer_reviews import hidden_nodes
 from hexdag_lab.core.machine.queues.table import is_stage
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.agent_calls import CallOutcome
+from hexdag_lab.core.runs.computation import AnswerAbove
 from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.runtime.agents.agent_runner import Context
 from hexdag_lab.runtime.publish.run_view import RunView, has_no_preview, read_input
 from hexdag_lab.serialization.preview import Preview, parts_of
 
 from .whole_inputs import WholeInputs
+from .working.briefing_text import words_text
 
 _log = logging.getLogger(__name__)
 RESULT_EVENTS = ("NodeSucceeded", "NodeReused")
@@ -86,7 +97,9 @@ def why_unreadable(agent: str, node: str) -> str:
 
 
 def results_read(context: Context, mind: Mind) -> tuple[dict[str, Any], list[str]]:
-    """The results that an agent reads, by node, and the part of the prompt that says which ones are missing."""
+    """The results that an agent reads, by node, and the parts of the prompt that explain them or name missing ones.
+
+    Those parts are in no recording's key, since earlier releases have recorded their requests without them."""
     run = context.run
     takers = {taker_of(spec) for spec in run.state.dag.nodes.values()} if mind.reads else set()
     others = [each for each in mind.reads if not matching_names([each], run.state.dag.entries)]
@@ -103,7 +116,35 @@ def results_read(context: Context, mind: Mind) -> tuple[dict[str, Any], list[str
             values[name] = run.result(name)
         else:
             missing.append(f"{name} is {state.value.lower()}")
-    return values, [f"Results that you would read, but there are none: {'; '.join(missing)}."] if missing else []
+    remarks = [text for name in values if name in run.state.dag for text in _about_answer(run.state, name)]
+    if missing:
+        remarks.append(f"Results that you would read, but there are none: {'; '.join(missing)}.")
+    return values, remarks
+
+
+def _about_answer(state: RunState, name: str) -> Iterator[str]:
+    """Yield the words and the assumptions of a computed result. They may name what should be looked at next."""
+    answer = state.dag.nodes[name].answer
+    if answer is None or not answer.source or hidden_nodes(state, name):
+        return
+    is_stale = bool(why_words_are_stale(state, name))
+    yield words_text(AnswerAbove(name, answer.source, masked_words(answer.words), is_stale))
+    lines = [
+        f"{each.question} {each.name} = {each.option!r}, of {list(each.options)}"
+        for each in assumptions_of(answer, name).values()
+    ]
+    if lines:
+        assumptions = framed_whole(masked_words("\n".join(lines)), name)
+        yield f"The assumptions of {name}:\n{assumptions}"
+
+
+def results_above(run: RunView, memo: str) -> dict[str, str]:
+    """Return the results from which a memo may take its numbers, each under a title."""
+    texts = {}
+    for name in number_sources(run.state, memo).results:
+        with suppress(HexdagError, ImportError, AttributeError):  # it is lost, or needs a class that is not here
+            texts[f"The result of {name}"] = masked_words(value_text(run.result(name)))
+    return texts
 
 
 def whole_results_text(inputs: WholeInputs) -> list[str]:

@@ -16,6 +16,7 @@ from math import isfinite
 from typing import NamedTuple
 
 NOT_IN_RESULT = "not in the result"  #: how such a number is marked
+_MAX_PROSE = 200_000  #: characters of a result that is read as words, which is much slower
 _LOOK_BACK = 24  #: characters before a number that may qualify it
 
 #: The words after a number, by the power of ten that they stand for. A German "Billion" is an English trillion.
@@ -79,7 +80,7 @@ _IN_WORDS = re.compile(
 )
 #: In a table, a comma stands between two numbers. The digits of an id such as a174be are none.
 _IN_TABLE = re.compile(rf"{_TIMESTAMP}|(?<![A-Za-z\d])(\d+(?:\.\d+)?(?:[eE][-+]?\d{{1,3}}(?!\w))?)")
-_TABLE_HEADING = re.compile(r", [\d,]+ rows?\b")
+_TABLE_HEADING = re.compile(r", [\d,]+ rows?\b|[A-Za-z_],\w")
 _QUOTED = re.compile(r"\"[^\"\n]*\"|'[^'\n]*'")
 _COUNT = re.compile(r"(?<![\d,])(\d+(?:,\d{3})*) (?:rows?|items?|missing)\b")
 
@@ -149,8 +150,8 @@ def _values_in_result(text: str) -> Iterator[float]:
     yield from _plain_values(text)
     yield from _counts_in(text)
     # Code may have formatted a number, as in "$1,204". In a table, such a cell is in quotes.
-    has_table = _TABLE_HEADING.search(text) is not None
-    for part in _QUOTED.findall(text) if has_table else [text]:
+    is_table = len(text) > _MAX_PROSE or _TABLE_HEADING.search(text) is not None
+    for part in set(_QUOTED.findall(text)) if is_table else [text]:
         yield from _values_in_words(part)
 
 

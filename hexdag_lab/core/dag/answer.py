@@ -117,6 +117,7 @@ class CodeAnswer:
     unsupported: tuple[str, ...] | None = field(default=None, kw_only=True)
     rules: str = field(default="", kw_only=True)  #: the team's rules under which it was written
     instructions: str | None = field(default=None, kw_only=True)  #: its agent's at that time; None in release 0.11
+    is_memo: bool = field(default=False, kw_only=True)  #: its agent does not compute; see `core.machine.memos`
 
     def is_for(self, question: str, notes: Iterable[str]) -> bool:
         """Whether it answers the question with this digest, and follows these notes."""

@@ -44,8 +44,8 @@ def follow_proposals(step: Step) -> None:
 
 
 def follow_answers(step: Step) -> None:
-    """Bring the open answers of agents that compute up to date with their nodes."""
-    if any(seat.computes for seat in step.state.seats.values()):
+    """Bring the open answers and memos up to date with their nodes."""
+    if any(seat.runs for seat in step.state.seats.values()):
         answers.follow_nodes(step)
 
 

@@ -14,6 +14,7 @@ from .computation import AnswerAbove, Computation
 from .dry_run import DryRun
 from .files import LabLocation
 from .items import MapInstructions
+from .memo import NumberSources
 from .model_calls import DEFAULT_MODELS, AgentLimits, CallSettings, Models
 from .notes import NO_NOTES, NodeNotes
 from .run import Bookmark, Failure
@@ -159,6 +160,9 @@ class Task(NamedTuple):
 
     # -- A trial: whether an answer runs with other options
     is_reading: bool = False
+
+    # -- A memo: a language model's task below an answer
+    memo: NumberSources | None = None
 
     @property
     def id(self) -> AttemptId:

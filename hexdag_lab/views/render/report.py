@@ -33,6 +33,7 @@ from hexdag_lab.core.runs.failure import Failure
 from hexdag_lab.core.runs.files import FileMarks
 from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.core.runs.value import ValueRef
+from hexdag_lab.lab.report import ALL_FINDINGS, ReportOptions
 from hexdag_lab.runtime.publish.feed import with_marks
 from hexdag_lab.runtime.publish.receipts import VersionScores
 from hexdag_lab.runtime.publish.run_view import RunView
@@ -54,6 +55,7 @@ from hexdag_lab.views.model.spans import spans_of
 from hexdag_lab.views.model.tool_calls import is_about_call
 
 from .module import STATIC, bundle_text
+from .report_tables import LEFT_OUT, PrivateTables
 from .report_text import ReportOpening, report_text
 from .svg import run_svg
 from .versions import version_pair
@@ -81,6 +83,7 @@ def report(
     view: RunView | None = None,
     code: str = "",
     file_marks: FileMarks = (),
+    options: ReportOptions = ALL_FINDINGS,
 ) -> str:
     """Render the report of a run as one HTML page.
 
@@ -92,6 +95,7 @@ def report(
         view: The run, to read the previews of its results. Without it, the report has none.
         code: The last version as a module.
         file_marks: The changes of files that the events lack.
+        options: Its title, and the answers that it shows.
 
     Returns:
         The text of the file.
@@ -99,8 +103,9 @@ def report(
     is_private = cache(lambda node: view is not None and hiding.is_private(view.state, node))
     events = list(_without_private_text(events, is_private))
     lines = [line for line in lines if not is_private(line.node)]
-    results, diffs = None if view is None else ReportResults(view), _Diffs()
-    cards = _Cards(viewer, diffs)
+    private_tables = None if view is None else PrivateTables(view, options.answers)
+    results, diffs = None if view is None else ReportResults(view, private_tables), _Diffs()
+    cards = _Cards(viewer, diffs, private_tables)
     frames, state = _frames(events, cards, results)
     state = with_marks(state, file_marks)
     history = json.dumps({"frames": frames, "cards": cards.all}, separators=(",", ":"))
@@ -110,7 +115,8 @@ def report(
         t="labels", labels=dict(run_panel.labels(state, metrics)), stale=list(outdated(state)), calls=box_labels(state)
     )
     labels["metrics"] = run_panel.label_metrics(state, metrics, labels["labels"])
-    reading = report_text(state, view and view.in_state(state).seen_by(viewer), all_decisions(state, events, viewer))
+    readers_view = view and view.in_state(state).seen_by(viewer)
+    reading = report_text(state, readers_view, all_decisions(state, events, viewer), options)
     data = {
         "run": state.run,
         "read_above": reading.nodes,
@@ -195,10 +201,10 @@ class _Diffs:
 class _Cards:
     """Collects the distinct cards of a run while its journal is folded."""
 
-    def __init__(self, viewer: str, diffs: _Diffs) -> None:
+    def __init__(self, viewer: str, diffs: _Diffs, private_tables: PrivateTables | None) -> None:
         self.all: list[dict[str, Any]] = []
         self.changes: dict[str, None] = {}  # their ids, in order
-        self._viewer, self._diffs = viewer, diffs
+        self._viewer, self._diffs, self._private_tables = viewer, diffs, private_tables
         self._latest: dict[str, tuple[Proposal, int]] = {}
 
     def of(self, state: RunState) -> list[int]:
@@ -214,12 +220,21 @@ class _Cards:
         if before is proposal and proposal.terminal:
             return index
         card = decision(state, proposal, state.at, self._viewer) | {"live": False, "deadline": None}
+        if "answer" in card and self._quotes_private_table(state, proposal.answered_node):
+            card["answer"] = card["answer"] | {"inputs": ""}
         card = self._diffs.shared(card, f"run.proposal({proposal.id!r}).diff")
         if before is None or self.all[index] != card:
             index = len(self.all)
             self.all.append(card)
         self._latest[proposal.id] = proposal, index
         return index
+
+    def _quotes_private_table(self, state: RunState, name: str) -> bool:
+        """Whether the description of a node's inputs, which has a few rows of each, is of a table that is left out."""
+        tables = self._private_tables
+        if tables is None or name not in state.dag:
+            return tables is not None
+        return tables.covers(name) or any(tables.has_rows(state, up) for up in state.dag.dependencies(name))
 
 
 def _frames(
@@ -308,10 +323,11 @@ class ReportResults:
 
     Args:
         view: The run, to read its previews.
+        private_tables: Those that are left out.
     """
 
-    def __init__(self, view: RunView) -> None:
-        self._view, self._nodes = view, RunState().nodes
+    def __init__(self, view: RunView, private_tables: PrivateTables | None = None) -> None:
+        self._view, self._nodes, self._private_tables = view, RunState().nodes, private_tables
         self._previews: list[Preview] = []
         self._numbers: dict[ValueRef | None, int] = {}
         self._latest: dict[str, int | None] = {}
@@ -330,10 +346,12 @@ class ReportResults:
             return None
         if not state.dag.nodes[name].hides_result and is_hidden(state, name):  # an answer inherits that
             return None
-        stored = rec.preview or rec.result
+        is_left_out = self._private_tables is not None and self._private_tables.has_rows(state, name)
+        stored = None if is_left_out else rec.preview or rec.result
         if stored not in self._numbers:
             self._numbers[stored] = len(self._previews)
-            self._previews.append(self._view.in_state(state).result_preview(name))
+            preview = Preview("none", LEFT_OUT) if is_left_out else self._view.in_state(state).result_preview(name)
+            self._previews.append(preview)
         return self._numbers[stored]
 
     def within(self, room: int) -> list[dict[str, Any]]:

@@ -12,10 +12,13 @@ from typing import NamedTuple
 
 from hexdag_lab.core.base.safe_text import clean, safe
 from hexdag_lab.core.base.secrets import masked_words
-from hexdag_lab.core.base.wording import counted, shortened
+from hexdag_lab.core.base.wording import counted, listed, shortened
+from hexdag_lab.core.dag.deciding import assumptions_of
 from hexdag_lab.core.machine.answers import computes
 from hexdag_lab.core.machine.explain.dry_runs import status_text
+from hexdag_lab.core.machine.memos import is_memo
 from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.lab.report import ALL_FINDINGS, ReportOptions
 from hexdag_lab.runtime.publish.run_view import RunView
 from hexdag_lab.views.model import findings, run_panel
 from hexdag_lab.views.model.finding import HAS_ACTED, finding_of
@@ -23,6 +26,7 @@ from hexdag_lab.views.model.finding_data import NodeFinding, ResultPart
 from hexdag_lab.views.model.findings import PersonDecision, TaskGroup
 
 from .finding import finding_html
+from .report_tables import PrivateTables
 
 MAX_TITLE = 300  #: characters
 MAX_QUESTIONS = 30  #: a run with more of them is read like a team's
@@ -38,17 +42,25 @@ class ReportOpening(NamedTuple):
     nodes: list[str]  #: the tasks and answers whose results it shows
 
 
-def report_text(state: RunState, view: RunView | None, decisions: Sequence[PersonDecision]) -> ReportOpening:
+def report_text(
+    state: RunState, view: RunView | None, decisions: Sequence[PersonDecision], options: ReportOptions = ALL_FINDINGS
+) -> ReportOpening:
     """Return the beginning of a report. Without `view`, it has no results."""
     questions = _questions(state)
     answers = questions or ([] if state.queue is not None else findings.final_nodes(state.dag))
     groups = [] if questions else findings.task_groups(state)
+    if options.answers is not None:
+        answers, groups = list(options.answers), []
+        questions = [name for name in answers if _is_question(state, name) and not state.discussion.goal]
     names = [*answers, *(name for group in groups for name in group.nodes)]
-    found = {} if view is None else {name: finding_of(view, name) for name in names}
+    found = {} if view is None else _findings(view, names, options)
     bodies = _bodies(found, answers)
+    for name in found.keys() & answers:
+        bodies[name] += _assumptions_above(state, name)
 
     goal = safe(masked_words(state.discussion.goal)).strip()
-    subject = found[questions[0]]["question"] if found and len(questions) == 1 else goal
+    subject = found[questions[0]]["question"].strip() if found and len(questions) == len(answers) == 1 else goal
+    subject = safe(options.title).strip() or subject
     sections = {}
     if found and answers:
         word = "Answer" if subject or findings.has_tasks(state) else "Result"
@@ -74,7 +86,7 @@ def _questions(state: RunState) -> list[str]:
     tasks = [name for name, spec in state.dag.nodes.items() if spec.agent is not None]
     if state.discussion.goal or state.queue is not None or len(tasks) > MAX_QUESTIONS:
         return []
-    if not all(computes(state, state.dag.nodes[name]) for name in tasks):
+    if not all(_is_question(state, name) for name in tasks):
         return []
 
     def place_of(name: str) -> tuple[int, int, str]:
@@ -82,6 +94,10 @@ def _questions(state: RunState) -> list[str]:
         return added_in, state.dag.level(name), name
 
     return sorted(tasks, key=place_of)
+
+
+def _is_question(state: RunState, name: str) -> bool:
+    return computes(state, state.dag.nodes[name]) and not is_memo(state, name)
 
 
 def _anchor(heading: str) -> str:
@@ -117,11 +133,33 @@ def _time(at: float) -> str:
 # -- findings
 
 
+def _findings(view: RunView, names: Sequence[str], options: ReportOptions) -> dict[str, NodeFinding]:
+    private_tables = PrivateTables(view, options.answers)
+    return {name: private_tables.without_rows(finding_of(view, name)) for name in names}
+
+
 def _answer(finding: NodeFinding, body: str, questions: Sequence[str], subject: str) -> str:
-    if (subject and subject == finding["question"].strip()) or len(questions) == 1:  # it is the title already
+    if subject and subject == finding["question"].strip():  # it is the title already
         return body
-    heading = finding["question"] if questions else finding["title"]
+    heading = finding["question"] if finding["node"] in questions else finding["title"]
     return f'<h3 dir="auto">{escape(heading)}</h3>{body}'
+
+
+def _assumptions_above(state: RunState, name: str) -> str:
+    """List the assumptions of the answers that a node builds on, unless it has the same ones itself."""
+    dag = state.dag
+    own = {(each.question, each.option) for each in assumptions_of(dag.nodes[name].answer, name).values()}
+    nodes_by_choice: dict[tuple[str, str], list[str]] = {}
+    for node in sorted(dag.above(name), key=lambda node: (dag.level(node), node)):
+        for each in assumptions_of(dag.nodes[node].answer, node).values():
+            if (each.question, each.option) not in own:
+                nodes_by_choice.setdefault((each.question, each.option), []).append(node)
+    rows = []
+    for choice, nodes in nodes_by_choice.items():
+        question, option = (escape(safe(masked_words(text))) for text in choice)
+        origin = f'<span class="aside">in {escape(listed(nodes))}</span>'
+        rows.append(f"<li><span><bdi>{question}</bdi> <b><bdi>{option}</bdi></b></span> {origin}</li>")
+    return f"<p>It builds on answers that assume:</p><ul>{''.join(rows)}</ul>" if rows else ""
 
 
 def _group(

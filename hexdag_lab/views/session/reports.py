@@ -7,6 +7,8 @@ import logging
 from hexdag_lab.core.dag.cells import CELLS, has_regions
 from hexdag_lab.lab import Run
 from hexdag_lab.lab.lab import lab_of
+from hexdag_lab.lab.readings import await_readings
+from hexdag_lab.lab.report import ALL_FINDINGS, ReportOptions
 from hexdag_lab.lab.run import export_code
 from hexdag_lab.lab.waiting import await_previews
 from hexdag_lab.runtime.journal.journal import Damaged
@@ -16,8 +18,11 @@ from .user_session import Success
 _log = logging.getLogger(__name__)
 
 
-def report_of(run: Run, viewer: str) -> str:
+def report_of(run: Run, viewer: str, options: ReportOptions = ALL_FINDINGS) -> str:
     """Return the text of the HTML file. It has only what `viewer` may see."""
+    for name, spec in run.state.dag.nodes.items():
+        if spec.answer_code and (options.answers is None or name in options.answers):
+            await_readings(run, name)
     await_previews(run.feed)
     if has_regions(run.state.dag.nodes.get(CELLS)):
         from hexdag_lab.views.render.file_report import file_report
@@ -30,7 +35,9 @@ def report_of(run: Run, viewer: str) -> str:
     except Damaged:  # trust is earned over all runs, but another's journal must not cost this one its report
         standings = {}
     code, marks = export_code(run).text, run.feed.file_marks
-    return report(run.events(), run.log(), standings, viewer, view=run.view, code=code, file_marks=marks)
+    return report(
+        run.events(), run.log(), standings, viewer, view=run.view, code=code, file_marks=marks, options=options
+    )
 
 
 def report_or_error(run: Run | None, viewer: str) -> str:

@@ -273,7 +273,7 @@ class Watch(CallWatch):
         return replace(files, variables=variables) if files is not None and variables else files
 
     def _read_files(self) -> Files | None:
-        if self._task.computation is not None and self._task.failure is None:
+        if self._task.computation is not None and self._task.memo is None and self._task.failure is None:
             # What this process has read for such a node only serves the sandbox and the model.
             return with_declared_files(self._task, self.sandbox_files)
         site = self._task.site

@@ -33,6 +33,12 @@ def checked_tools(agent: str, given: Any) -> tuple[Any, ...]:
     return tools
 
 
+def has_action(tools: Iterable[Any]) -> bool:
+    """Whether one of these tools may change something."""
+    functions = (function for tool in tools for function in (_functions_of(tool) or {}).values())
+    return any((options_of(function) or ToolOptions()).read_only is not True for function in functions)
+
+
 def has_unasked_action(tools: Iterable[Any]) -> bool:
     """Whether one of these tools can change something without any vote."""
     functions = (function for tool in tools for function in (_functions_of(tool) or {}).values())

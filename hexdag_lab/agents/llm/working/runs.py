@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import logging
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
@@ -23,9 +24,10 @@ from hexdag_lab.worker.reporter.agent_link import AgentLink
 
 from .briefing_text import briefing_text, words_above_text
 from .note_reader import NoteReader, notes_text
-from .own_tools import conditional_tools, has_unasked_action, names_of_tools
+from .own_tools import conditional_tools, has_action, has_unasked_action, names_of_tools
 
 if TYPE_CHECKING:
+    from .memo import Memo
     from .tool_loop import Supervisor
 
 _log = logging.getLogger(__name__)
@@ -69,24 +71,43 @@ class Runs:
             spending=lambda: spending, called=_ignore if ctx is None else ctx.called, matter=matter,
             link=None if ctx is None else AgentLink.in_node(ctx.task.proposer), pictures=given.pictures,
         )  # fmt: skip
-        return await self._answer(question, given, warn, NoteReader(ctx))
+        reader, memo = NoteReader(ctx), None
+        if ctx is not None and ctx.task.memo is not None and question.form is str:
+            from .memo import memo_for  # most tasks are below no answer
+
+            memo = await asyncio.to_thread(memo_for, ctx, self.mind, reader, prompt, given.text, acts=self.acts)
+        return await self._answer(question, given, warn, reader, memo)
+
+    @property
+    def acts(self) -> bool:
+        return False
 
     async def _answer(
-        self, question: ModelQuestion, given: WholeInputs, warn: Callable[[str], None], reader: NoteReader
+        self,
+        question: ModelQuestion,
+        given: WholeInputs,
+        warn: Callable[[str], None],
+        reader: NoteReader,
+        memo: Memo | None,
     ) -> Any:
         from .one_question import ask_once  # takes seconds to import, and may not be installed
 
         reader.catch_up()
+        paragraphs = [] if memo is None else memo.earlier_texts(is_replayed=False)
         while True:
-            answer = await ask_about(self.mind, _with_notes(question, reader.notes), given, warn, ask_once)
-            if not reader.look():
+            notes = [notes_text(reader.notes)] if reader.notes else []
+            answer = await ask_about(self.mind, _followed_by(question, [*paragraphs, *notes]), given, warn, ask_once)
+            if reader.look():
+                continue
+            if memo is None or not (objection := await memo.objection_to(answer)):
                 return answer
+            paragraphs.append(objection)
 
 
-def _with_notes(question: ModelQuestion, notes: Sequence[str]) -> ModelQuestion:
-    if not notes:
+def _followed_by(question: ModelQuestion, paragraphs: Sequence[str]) -> ModelQuestion:
+    if not paragraphs:
         return question
-    text = notes_text(notes)
+    text = "\n\n".join(paragraphs)
     return replace(question, prompt=f"{question.prompt}\n\n{text}", matter=f"{question.matter}\n\n{text}")
 
 
@@ -110,6 +131,10 @@ class Works(Runs):
         return self.mind.endpoints[0].name
 
     @property
+    def acts(self) -> bool:
+        return has_action(self.tools)
+
+    @property
     def acts_unasked(self) -> bool:
         return has_unasked_action(self.tools)
 
@@ -122,10 +147,16 @@ class Works(Runs):
         return names_of_tools(self.tools)
 
     async def _answer(
-        self, question: ModelQuestion, given: WholeInputs, warn: Callable[[str], None], reader: NoteReader
+        self,
+        question: ModelQuestion,
+        given: WholeInputs,
+        warn: Callable[[str], None],
+        reader: NoteReader,
+        memo: Memo | None,
     ) -> Any:
         instructions = f"{RUN}\nYou are {self.agent}. What you do: {self.does}" if self.does else RUN
-        return await self.converse(replace(question, instructions=instructions), given, warn, reader)
+        question = _followed_by(question, [] if memo is None else memo.earlier_texts(is_replayed=True))
+        return await self.converse(replace(question, instructions=instructions), given, warn, reader, supervisor=memo)
 
     async def converse(
         self,

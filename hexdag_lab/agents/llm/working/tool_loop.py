@@ -37,7 +37,7 @@ ANSWER_AGAIN = "Now answer again, with the whole result."
 
 
 class Supervisor(Protocol):
-    """Decides when a conversation is over. With one, the model can use no tool in its last allowed call."""
+    """Decides when a conversation is over. If it adds tools, the model can use none in its last allowed call."""
 
     lab_tools: frozenset[str]  #: the tools that the lab has added. Whatever they raise is a fault of the machine
 
@@ -65,7 +65,7 @@ async def work(
         NotRecorded: If a rehearsal has no answer.
     """
     answers = AnswerCalls(mind, reader, actions_among(tools), supervisor.lab_tools if supervisor else frozenset())
-    allowance = CallsLeft(calls, reader, ends_in_words=supervisor is not None)
+    allowance = CallsLeft(calls, reader, ends_in_words=supervisor is not None and bool(supervisor.lab_tools))
     async with AsyncExitStack() as connections:
         agent: Agent[None, Any] = Agent(
             TaskModel(mind, question, name, allowance, connections),

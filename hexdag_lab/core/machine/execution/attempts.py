@@ -29,6 +29,7 @@ from hexdag_lab.core.machine.answers import answers_above, computation_of, compu
 from hexdag_lab.core.machine.budget.limits import Purse, purse
 from hexdag_lab.core.machine.discussion import briefings
 from hexdag_lab.core.machine.discussion.goal_checks import follow_goal, needs_call
+from hexdag_lab.core.machine.memos import is_memo, number_sources
 from hexdag_lab.core.machine.notes import repeated_effects
 from hexdag_lab.core.machine.notes.looks import has_missed_note, start_again
 from hexdag_lab.core.machine.notes.older import dated_notes
@@ -258,7 +259,7 @@ def _needs_finished_upstreams(state: RunState, spec: NodeSpec) -> bool:
     Such a node saves items, acts on the world, or may have a cached result. Or it would hold a lease, or a place in
     its lane, that others could use while it waits.
     """
-    if spec.each is not None or is_source(state, spec.name) or computes(state, spec):
+    if spec.each is not None or is_source(state, spec.name) or computes(state, spec) or is_memo(state, spec.name):
         return True
     return spec.effects or reusable(spec) or spec.exclusive is not None or lane_of(state, spec) != MAIN
 
@@ -277,8 +278,8 @@ def _has_risky_upstream(state: RunState, name: str) -> bool:
         return True
     if any(up in state.steps.actors or up in state.steps.parked or nodes[up].notes.given for up in upstreams):
         return True
-    if any(computes(state, entries[up].spec) for up in upstreams):  # its attempt may end to wait for a vote
-        return True
+    if any(computes(state, entries[up].spec) or is_memo(state, up) for up in upstreams):
+        return True  # its attempt may end to wait for a vote
     return any(entries[up].spec.effects or entries[up].spec.each or nodes[up].failures for up in upstreams)
 
 
@@ -306,8 +307,9 @@ def task_of(state: RunState, name: str) -> Task:
     durable = spec.durable if state.queue is None else True  # a queue's cases need a result long after it was made
     computation = computation_of(state, name)
     runs = _runner(state, spec.agent)  # the agent's function, which runs instead of the node's
+    memo = number_sources(state, name) if is_memo(state, name) else None
     if computation is not None:
-        timeout = None  # it holds for each run of the code
+        timeout = timeout if memo else None  # otherwise it holds for each run of the code
         durable = True  # only a stored result has a digest, which tells whether the answer's words still fit
         runs = RUNS_ANSWER if computation.is_answered else runs
     questions = answered(state, name) if record.decisions else ()  # a node that has never waited has asked none
@@ -370,6 +372,7 @@ def task_of(state: RunState, name: str) -> Task:
         proposer=spec.agent or EXECUTOR,
         runs=runs,
         computation=computation,
+        memo=memo,
         answers_above=answers_above(state, name) if spec.agent else (),
         spending=state.spending(spec.agent) if spec.agent else None,
         goal=state.discussion.goal if spec.agent else "",

@@ -86,7 +86,7 @@ def _shown(dag: Dag, spec: NodeSpec, answer: CodeAnswer) -> ShownAnswer:
 
 def _doubts(answer: CodeAnswer) -> list[str]:
     if not answer.source:
-        return [NOT_COMPUTED]
+        return [] if answer.is_memo else [NOT_COMPUTED]
     doubts = []
     if answer.sandbox is None:
         doubts.append("Its code runs without a sandbox, because its agent has sandbox=False.")

@@ -15,10 +15,16 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.proposals.proposal import Check, Proposal
 from hexdag_lab.core.runs.run import SETTLED, NodeState
-from hexdag_lab.core.runs.sandbox import arguments_of
+from hexdag_lab.core.runs.sandbox import Sandbox, arguments_of
 from hexdag_lab.core.votes.agent import LAB, Role, Seat
 from hexdag_lab.core.votes.ballot import Ballot, Choice
-from hexdag_lab.core.votes.policies.for_answers import counts_only_people, is_asked, is_solo, policy_for_answer
+from hexdag_lab.core.votes.policies.for_answers import (
+    counts_only_people,
+    has_other_work,
+    is_asked,
+    is_solo,
+    policy_for_answer,
+)
 from hexdag_lab.core.votes.policy import Electorate
 
 from .answer_reviews import answer_in, hidden_nodes
@@ -27,19 +33,21 @@ from .electorate import plain_electorate
 
 
 def is_answer(state: RunState, message: ms.Propose) -> bool:
-    """Whether a node of an agent that computes proposes an answer for itself, and nothing else.
+    """Whether a node of an agent that computes, or a memo, proposes an answer for itself, and nothing else.
 
     Only a message from one of the lab's own workers can have `tried`; see `runtime.leader.admission`."""
     change, seat = message.changeset, state.seats[message.by]
     base = state.version_of(change.base)
-    if message.tried is None or base is None or not seat.computes or change.nodes.keys() != {message.node}:
+    if message.tried is None or base is None or change.nodes.keys() != {message.node}:
         return False
     if change.edges or change.results or change.inputs or change.notes or change.reloads:
         return False
     old, new = base.dag.nodes.get(message.node), change.new_specs.get(message.node)
     if old is None or new is None or new.answer is None or old.agent != seat.id:
         return False
-    has_agents_sandbox = new.answer.sandbox == arguments_of(seat.sandbox)
+    if not (seat.computes or (new.answer.is_memo and not new.answer.source)):
+        return False
+    has_agents_sandbox = new.answer.sandbox == arguments_of(seat.sandbox if seat.computes else Sandbox())
     return has_agents_sandbox and new.but(answer=old.answer) == old
 
 
@@ -74,7 +82,7 @@ def electorate_of_answer(state: RunState, proposal: Proposal) -> Electorate:
         agents = _reviewers([seat for seat in agents if seat.role is Role.ORCHESTRATOR and seat.weight])
         is_advice = False
     elif is_advice:
-        agents = [seat for seat in agents if not _has_other_work(seat)]
+        agents = [seat for seat in agents if not has_other_work(seat)]
 
     lacks_models = False
     if hidden_nodes(state, proposal.answered_node):
@@ -93,12 +101,8 @@ def electorate_of_answer(state: RunState, proposal: Proposal) -> Electorate:
 
 def _reviewers(agents: list[Seat]) -> list[Seat]:
     """Leave out those that plan or take tasks, if any other agent can be asked."""
-    reviewers = [seat for seat in agents if not _has_other_work(seat)]
+    reviewers = [seat for seat in agents if not has_other_work(seat)]
     return reviewers if any(map(is_asked, reviewers)) else agents
-
-
-def _has_other_work(seat: Seat) -> bool:
-    return seat.plans or seat.computes or bool(seat.does)
 
 
 def _is_model(seat: Seat) -> bool:

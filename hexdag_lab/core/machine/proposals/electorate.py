@@ -19,6 +19,7 @@ from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.runs.run import SETTLED
 from hexdag_lab.core.studies.node_prompts import has_only_new_prompts
 from hexdag_lab.core.votes.agent import EXECUTOR, Role, Seat
+from hexdag_lab.core.votes.policies.for_answers import has_other_work, is_asked, is_pure_reviewer, is_solo
 from hexdag_lab.core.votes.policies.people import needs_owner
 from hexdag_lab.core.votes.policy import Electorate, Verdict
 from hexdag_lab.core.votes.trust import Earned
@@ -114,6 +115,8 @@ def electorate_of_change(state: RunState, proposal: Proposal) -> Electorate:
         measured=study_evidence is not None,
         fixes_file=proposal.fix is not None,
     )
+    if proposal.by in state.seats and state.seats[proposal.by].plans and is_solo(state.policy):
+        electorate = _with_reviewers_as_advisers(electorate)
     if effect is not None:
         electorate = with_rerun_risks(state, proposal, effect, electorate)
     if state.queue is not None:
@@ -121,6 +124,14 @@ def electorate_of_change(state: RunState, proposal: Proposal) -> Electorate:
     if study_evidence is not None:  # people who have contributed to a study should not decide on it
         electorate = _with_authors(state, electorate, study_evidence.authors)
     return electorate
+
+
+def _with_reviewers_as_advisers(electorate: Electorate) -> Electorate:
+    """Only the owner can pass this plan, so agents with other work are not paid for advice that a reviewer gives."""
+    if not any(map(is_pure_reviewer, electorate.seats)):
+        return electorate
+    seats = tuple(seat for seat in electorate.seats if not (is_asked(seat) and has_other_work(seat)))
+    return replace(electorate, seats=seats)
 
 
 def _only_adds_nodes(change: Changeset) -> bool:

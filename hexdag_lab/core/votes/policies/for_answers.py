@@ -14,7 +14,7 @@ from math import inf
 from typing import Literal, NamedTuple
 
 from hexdag_lab.core.dag.answer import MAX_ANSWERS
-from hexdag_lab.core.votes.agent import CHECKING_SECONDS, Seat
+from hexdag_lab.core.votes.agent import CHECKING_SECONDS, Role, Seat
 from hexdag_lab.core.votes.ballot import OBJECTIONS, Ballot, Choice
 from hexdag_lab.core.votes.policy import (
     Ballots,
@@ -172,6 +172,16 @@ def counts_only_people(policy: Policy) -> bool:
 def is_asked(seat: Seat) -> bool:
     """Whether the lab calls a voter for its ballot. Others vote by hand, if at all."""
     return seat.votes is not None and not seat.human
+
+
+def has_other_work(seat: Seat) -> bool:
+    """Whether an agent plans or takes tasks."""
+    return seat.plans or seat.computes or bool(seat.does)
+
+
+def is_pure_reviewer(seat: Seat) -> bool:
+    """Whether an agent is there to vote: the lab calls it, its ballot has weight, and it has no other work."""
+    return is_asked(seat) and seat.role is Role.ORCHESTRATOR and bool(seat.weight) and not has_other_work(seat)
 
 
 def _missing_agents(ballots: Ballots, electorate: Electorate) -> tuple[str, ...]:
