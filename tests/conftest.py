@@ -9,6 +9,7 @@ import sys
 import warnings
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -17,6 +18,7 @@ from hypothesis.internal.conjecture import providers
 
 import hexdag_lab as hx
 from hexdag_lab.core.base.guarded_parse import guard_cells
+from hexdag_lab.lab import lab as lab_module
 from hexdag_lab.model_calls.recorder import recording
 from hexdag_lab.support.import_hooks import after_import
 from tests import servers
@@ -83,6 +85,18 @@ def no_recorder_of_earlier_tests() -> Iterator[None]:
     """After `%load_ext` in a shell of this process, its calls would be recorded in all later tests."""
     with recording(None):
         yield
+
+
+@pytest.fixture(autouse=True)
+def no_rules_in_the_project(monkeypatch: pytest.MonkeyPatch, pytestconfig: pytest.Config) -> None:
+    """A lab that is opened in the project's folder neither reads nor writes a HEXDAG.md there."""
+    rules_path = lab_module._rules_path
+
+    def outside_only(given: object) -> Path | None:
+        path = rules_path(given)
+        return None if path is not None and path.parent == pytestconfig.rootpath else path
+
+    monkeypatch.setattr(lab_module, "_rules_path", outside_only)
 
 
 def collect_garbage() -> None:

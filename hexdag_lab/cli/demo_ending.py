@@ -40,6 +40,7 @@ def open_lab(options: argparse.Namespace, catalog: Catalog, prices: Mapping[str,
             owner=options.owner,
             catalog=catalog,
             models=Models(prices=prices),
+            rules=None,
         )
     except LabInUse:  # its own advice is for Python
         raise LabInUse("another process leads this lab; end it, or start the demo in another folder") from None

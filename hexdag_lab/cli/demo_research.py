@@ -86,6 +86,7 @@ def _open_lab(options: argparse.Namespace, model: Endpoint | None) -> Lab:
         owner=options.owner,
         catalog=Catalog(research.advise),
         models=Models(prices=prices),
+        rules=None,
     )
 
 

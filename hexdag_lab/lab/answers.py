@@ -16,7 +16,7 @@ from hexdag_lab.core.proposals.proposal import ProposalState
 from hexdag_lab.core.runs.run import is_set_by_hand
 from hexdag_lab.runtime.publish.run_view import RunView
 
-from . import runs
+from . import rules, runs
 from .connection.connection import Connection
 from .kernel import run_variable
 from .notes import with_note
@@ -39,12 +39,14 @@ def words_of(state: RunState, name: str, result: Any) -> str:
 
 
 def renew_words(connection: Connection, run_id: str, name: str, timeout: float | None) -> None:
-    """Wait for a node. If its words are old, send the note that asks for new ones, and wait for those."""
+    """Wait for a node, and for the check of its answer if that is marked. If its words are old, ask for new ones."""
     give_up = None if timeout is None else time.monotonic() + timeout
 
     def seconds_left() -> float | None:
         return None if give_up is None else max(0.0, give_up - time.monotonic())
 
+    awaited_result(connection, run_id, name, seconds_left())
+    rules.check_answers(connection, run_id, [name])
     awaited_result(connection, run_id, name, seconds_left())
     connection.keep_results_of(run_id)  # only a stored input has the digest that tells whether it is equal
     state = connection.feed(run_id).state

@@ -37,6 +37,7 @@ from hexdag_lab.core.runs.cases import QueueTerms
 from hexdag_lab.core.runs.dry_run import DryRun, dry_run_of
 from hexdag_lab.core.runs.model_calls import Models
 from hexdag_lab.core.runs.region import Region
+from hexdag_lab.core.runs.rulebook import RULES_FILE
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.runs.worker import Worker
 from hexdag_lab.core.studies.terms import is_study, parent_of
@@ -61,6 +62,7 @@ from . import inbox as inbox_api
 from . import proposal as proposal_api
 from . import question as question_api
 from . import queue as queue_api
+from . import rules as rules_api
 from .admin import disk
 from .agents.invitation import Invitation, command_of, invite, seat_guests
 from .agents.replaced import warn_of_old_attempts
@@ -139,6 +141,18 @@ class _DefaultTrue(int):
 _WAIT_FOR_RESULTS: Any = _DefaultTrue(1)
 
 
+def _rules_path(rules: object) -> Path | None:
+    """Return the file that `Lab(rules=…)` names. It stays the same if the program changes its folder."""
+    if rules is None:
+        return None
+    if not isinstance(rules, str | PathLike) or not str(rules):
+        raise TypeError(f"rules must be the path of a file, or None, not {rules!r}")
+    try:
+        return Path(rules).expanduser().absolute()
+    except FileNotFoundError:  # the working folder was deleted
+        return None
+
+
 class Lab:
     """A lab: workers, a journal, agents, and the runs that they change.
 
@@ -172,6 +186,7 @@ class Lab:
         previews: If False, screens and language models see no results, except for nodes with a `preview` function.
         capabilities: What nodes may require of the lab's own workers: `{"gpu"}`, or `{"gpu=1"}` for one node at a time.
         models: Prices and settings for calls of language models, in the runs that this lab starts or attaches.
+        rules: The file with the team's rules, for runs with an agent that computes. With None, there are none.
 
     Raises:
         StoreUnavailable: If the store does not answer within 5 seconds.
@@ -209,8 +224,10 @@ class Lab:
         previews: bool = True,
         capabilities: Iterable[str] = (),
         models: Models | None = None,
+        rules: str | PathLike[str] | None = RULES_FILE,
     ) -> None:
         check_system()
+        rules_path = _rules_path(rules)
         if not isinstance(models, Models | None):
             raise TypeError(f"models must be hx.Models(…), not {type(models).__name__}")
         tolerate_any_text()  # also for what a script prints itself, such as the evidence
@@ -230,6 +247,8 @@ class Lab:
                 self.tool_policy = tool_policy_of(tool_policy) or self.tool_policy
                 self.catalog = catalog or self.catalog
                 self._use_models(models)
+                if rules != RULES_FILE:
+                    self._connection.rules_path = rules_path
                 if not previews:
                     self._hide_previews()
                 if leader:
@@ -263,6 +282,7 @@ class Lab:
                 catalog=catalog or Catalog(),
             )
             self._connection.models = models
+            self._connection.rules_path = rules_path
             _labs[self._connection] = self
             registry.opened(self, self._store_key)
             if isinstance(owner, Agent) and (self.leads or self._connection.shares or launch is not None):
@@ -788,6 +808,8 @@ class Lab:
             queue_refusals.warn_of_holds(connection.feed(run).state, [agent.id])
             warn_of_old_attempts(connection.feed(run).state, agent.id)
         experimenters.keep_experimenting(connection)
+        if seat.computes:
+            rules_api.read_for_new_analyst(connection)
         if late and agent.on_event is not None and not past and in_kernel():
             print(
                 f"{agent.id} receives events from now on; lab.add_agent(agent, past=True) starts with the earlier ones"
@@ -1114,6 +1136,9 @@ class Lab:
         """
         say = partial(print, "hexdag-lab:", file=sys.stderr)
         try:
+            for run_id in list(self._connection.rule_writers):
+                with suppress(HexdagError):  # the line stays due
+                    rules_api.write_lines(self._connection, run_id)
             if wait and wait is not _WAIT_FOR_RESULTS and self._connection.open:
                 self._connection.finish_actions(lambda text: say(f"{text}; Ctrl-C stops at once"))
             if wait and self._connection.open:

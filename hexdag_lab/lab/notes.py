@@ -25,11 +25,12 @@ from .waiting import wait
 MAX_WAIT = 600.0  #: seconds; a model's own timeout normally ends its turn much earlier
 
 
-def with_note(dag: Dag, node: str, text: str) -> Changeset:
+def with_note(dag: Dag, node: str, text: str, *, remember: bool = False) -> Changeset:
     """Return the change that gives a node a note."""
     if not isinstance(text, str):
         raise TypeError(f"the note must be text, not {type(text).__name__}")
-    return replace(Changeset.on(dag), notes=FrozenDict({node: NoteChange((NodeNote(text),))}))
+    change = NoteChange((NodeNote(text),), is_remembered=bool(remember))
+    return replace(Changeset.on(dag), notes=FrozenDict({node: change}))
 
 
 def without_notes(state: RunState, node: str, text: str | None) -> Changeset:

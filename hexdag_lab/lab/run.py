@@ -459,7 +459,7 @@ class Run:
 
         Args:
             node: The node's name or function.
-            fresh: Wait for the node. If its words are old, ask its agent for new ones, and wait for those.
+            fresh: Wait for the node. If its words are old, or the rules have changed, ask its agent, and wait.
             timeout: With `fresh`, the maximum number of seconds to wait.
 
         Returns:
@@ -524,6 +524,11 @@ class Run:
         self.result(name)
         self._connection.keep_results_of(self.id)  # only a stored input has the digest that tells whether it is equal
         return unsupported_numbers(self.view, name)
+
+    @property
+    def rules(self) -> str:
+        """The team's rules, as they were read when the run started or a question's cell last ran."""
+        return self.feed.state.rulebook.text
 
     def results(self) -> dict[str, Any]:
         """Return the results so far, by node. If some are outdated, a `StaleWarning` says why."""
@@ -1353,6 +1358,7 @@ class Run:
         *,
         by: Agent | str | None = None,
         in_reply_to: proposal_api.ProposalHandle | str = "",
+        remember: bool = False,
     ) -> proposal_api.ProposalHandle:
         """Propose a note for a node, which reads it with `ctx.notes()`. An `LLMAgent` does that by itself.
 
@@ -1367,6 +1373,7 @@ class Run:
             text: The note.
             by: A person. Defaults to the lab's owner.
             in_reply_to: An earlier proposal of the same proposer that this one replaces.
+            remember: Once the note is applied, also add it to the file with the team's rules.
 
         Raises:
             NotAllowed: If `by` is not a person.
@@ -1378,7 +1385,7 @@ class Run:
         """
         queue_refusals.refuse_in_queue(self.state, "steer")
         note_api.wait_for_plan(self.feed, node_name(node))
-        change = note_api.with_note(self.dag, self._known(node), text)
+        change = note_api.with_note(self.dag, self._known(node), text, remember=remember)
         return self.proposed(by, change, masked_words(text), in_reply_to=in_reply_to)
 
     def decide(

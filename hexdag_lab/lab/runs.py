@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import time
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
@@ -53,7 +54,7 @@ from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.journal.run_list import check_not_being_deleted, deletions
 from hexdag_lab.runtime.publish.run_view import has_preview_function
 
-from . import file_check
+from . import file_check, rules
 from .agents.invitation import seat_guests, share_catalog
 from .agents.replaced import warn_of_old_attempts
 from .agents.seats import seats_of
@@ -91,6 +92,7 @@ def start(
     notes: Mapping[str, tuple[NodeNote, ...]] | None = None,
     done_when: DoneWhen | None = None,
     awaits_options: bool = False,
+    inherited_rules: str | None = None,
 ) -> str:
     """Start a run of a shipped graph, and return its id.
 
@@ -114,6 +116,10 @@ def start(
     analysts = {seat.id for seat in seats if seat.computes}
     if (refusal := misplaced_node(dag.nodes.values(), analysts, is_queue=queue is not None)) is not None:
         raise refusal
+    team_rules = None
+    has_file = os.path.exists(connection.rules_path or "")  # noqa: PTH110  # `Path.exists` raises in a closed folder
+    if queue is None and (analysts or is_fork or has_file):
+        team_rules = rules.rules_at_start(connection, inherited_rules, has_analyst=bool(analysts))
     with suppress(SchemaError):  # only invited assistants need it, and `invite` warns
         share_catalog(connection)
     tool_vote = ToolVote.of(tool_policy, policy)
@@ -147,6 +153,7 @@ def start(
             goal=goal,
             done_when=done_when,
             awaits_options=awaits_options,
+            rules=team_rules,
             is_fork=is_fork,
             dry_run=dry_run,
             queue=queue,
@@ -171,6 +178,8 @@ def start(
     connection.feed(id_).wait(lambda state: state.started, 30)
     connection.held.add(id_)
     connection.started_runs.add(id_)
+    if analysts:
+        rules.keep_writing(connection, id_)
     if message.is_fork:  # it has the stored code of its original
         hide_previews(connection, id_)
     connection.names.share(id_, namespaces_of(entry.spec for entry in dag.entries.values()))
@@ -221,6 +230,7 @@ def fork(connection: Connection, state: RunState, run_id: str | None) -> str:
         goal=state.discussion.goal,
         done_when=state.discussion.done_when,
         is_fork=True,
+        inherited_rules=state.rulebook.text,
         reloads=tuple(reloads_since(state, 0)),
         subgraphs=state.versions[-1].subgraphs,
         notes={name: _notes_for_fork(state, name) for name, rec in state.nodes.items() if rec.notes.given},
@@ -304,6 +314,7 @@ def attach(connection: Connection, run_id: str) -> None:
                 connection.keep_going(run_id)
     seat_guests(connection, [run_id])
     file_check.check_files(connection, run_id)
+    rules.resume_writing(connection, run_id)
 
 
 def use_models(connection: Connection, run_id: str) -> None:

@@ -324,6 +324,7 @@ class RunContext:
         :meta private:"""
         self._scope.raise_if_ended()
         task = self.task
+        answer = replace(answer, rules=task.rules.text, instructions=task.rules.instructions)
         if self._scope.attempt.is_private:
             tried = replace(tried, preview=values.encode(previewing.NONE._asdict()))
         if task.computation is not None and task.computation.is_hidden:  # the description has rows
@@ -346,6 +347,13 @@ class RunContext:
             message = Propose(time.time(), id_, change, task.proposer, reason, cause=task.node, node=task.node)
             self._send(replace(message, portable=portable_digest(change), title=as_title(title), tried=tried))
         return Proposed(id_, decided)
+
+    def keep_answer(self) -> NoReturn:
+        """End this attempt, because the node's marked answer also holds under the changed rules.
+
+        :meta private:"""
+        self._scope.raise_if_ended()
+        raise AttemptSuspended("", keeps_answer=True)
 
     def _own_definitions(self) -> tuple[Definition, ...]:
         """The stored text of all that this node reaches, which includes the code that it can propose."""

@@ -312,7 +312,7 @@ class _Attempt:
         report = ms.Suspended(
             time.time(), task.node, task.fence, seconds, suspension.proposal, self._safe_points.saved,
             asks=suspension.asks, lacks_money=suspension.lacks_money, step=suspension.step, gave_up=suspension.gave_up,
-            lacks_login=suspension.lacks_login,
+            lacks_login=suspension.lacks_login, keeps_answer=suspension.keeps_answer,
         )  # fmt: skip
         self._send(report)
 

@@ -32,6 +32,7 @@ from hexdag_lab.core.runs.cases import NewCase, QueueTerms
 from hexdag_lab.core.runs.model_calls import CallIntent, CallReceipt, CallReport
 from hexdag_lab.core.runs.question import Ask
 from hexdag_lab.core.runs.ratings import CaseCheck, CheckFunction, Rating
+from hexdag_lab.core.runs.rulebook import RulesFile
 from hexdag_lab.core.runs.run import Bookmark, Failure
 from hexdag_lab.core.runs.sandbox import Measure
 from hexdag_lab.core.runs.worker import WorkerState
@@ -326,6 +327,9 @@ def messages(lab, run, proposal):
         ms.Prune(now, "dana", 3),
         ms.Want(now, "dana", ("held",)),
         ms.MarkFiles(now, (("held", 1, 1, "a.csv changed"),)),
+        ms.SetRulesFile(now, "dana", RulesFile("Revenue is net.")),
+        ms.NoteRuleWritten(now, "dana", proposal, "- Revenue is net."),
+        ms.CheckAnswers(now, "dana", ("held",)),
         ms.PoolChanged(now, 4),
         ms.WorkerSeen(now, "inline", WorkerState.IDLE),
         ms.Started(now, *attempt),

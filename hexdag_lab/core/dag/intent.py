@@ -18,6 +18,7 @@ class OptionChoice:
     #: None makes the answers in `only` follow the run's decision again. Without `only`, it takes that decision back
     option: str | None
     only: tuple[str, ...] = ()  #: the answers that get it as their own; empty in a decision for all
+    is_from_file: bool = False  #: somebody has edited its line in the team's rules, so the lab does not write it
 
 
 @record

@@ -27,6 +27,7 @@ class NoteChange:
     added: tuple[NodeNote, ...] = ()
     dropped: tuple[NodeNote, ...] = ()
     is_removal: bool = False  #: a person drops them with `run.remove_notes`, and not with a revert
+    is_remembered: bool = False  #: the added notes also go into the team's rules
 
     @classmethod
     def between(cls, old: tuple[NodeNote, ...], new: tuple[NodeNote, ...]) -> NoteChange:

@@ -193,8 +193,8 @@ def graph_for_fork(state: RunState, parent: RunState) -> Dag:
 def inherited_answer(state: RunState, parent: RunState, name: str) -> CodeAnswer:
     """Return a node's answer for another run, which lacks its attempts and its vote. See `graph_for_fork`."""
     entry = state.dag.entries[name]
-    answer = entry.spec.answer
-    assert answer is not None
+    assert entry.spec.answer is not None
+    answer = state.rulebook.checked(name, entry.spec.answer)
     marks = _with_digests(parent, entry, answer).inputs
     inputs = FrozenDict({param: (digest, NO_FENCE) for param, (digest, _) in marks.items()})
     given_in = answer.given_in or (state.run, state.seq)

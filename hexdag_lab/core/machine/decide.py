@@ -22,7 +22,7 @@ from hexdag_lab.core.runs.budget import budget_of
 from hexdag_lab.core.runs.run import SETTLED, RunStatus
 from hexdag_lab.core.votes.policies.people import PersonForRisk
 
-from . import aftermath, first_options, lost_calls
+from . import aftermath, first_options, lost_calls, rule_checks
 from . import effects as ef
 from . import events as ev
 from . import messages as ms
@@ -260,7 +260,7 @@ def _start(step: Step, m: ms.StartRun) -> None:
         tool_policy=m.tool_policy, tool_credits=m.tool_credits, earlier_actions=m.earlier_actions,
         known=m.known, fence=m.fence, defined_in=m.defined_in, models=m.models, goal=m.goal, dry_run=m.dry_run,
         queue=m.queue, reloads=m.reloads, subgraphs=m.subgraphs, notes=m.notes, done_when=m.done_when,
-        awaits_options=m.awaits_options,
+        awaits_options=m.awaits_options, rules=m.rules, is_fork=m.is_fork and m.rules is not None,
     )  # fmt: skip
     inherit(step, m.inherited, m.noes)
     learn_of_failed_runs(step, m.failed_run_actions)
@@ -425,6 +425,8 @@ def _succeeded(step: Step, m: ms.Succeeded) -> None:
 def _suspended(step: Step, m: ms.Suspended) -> None:
     if m.gave_up:
         waits.give_up(step, m)
+    elif m.keeps_answer:
+        rule_checks.keep_answer(step, m)
     else:
         attempts.suspended(step, m)
 
@@ -565,6 +567,11 @@ def _feature_tables() -> Iterator[Mapping[type, Handler]]:
         ms.CallsReported: reports.on_report,
         ms.ReserveCall: grants.on_agent_intent,
         ms.SetModels: grants.set_models,
+    }
+    yield {  # the team's rules
+        ms.SetRulesFile: rule_checks.set_rules,
+        ms.NoteRuleWritten: rule_checks.note_written,
+        ms.CheckAnswers: rule_checks.begin_checks,
     }
     yield {  # queues
         ms.SetQueueTerms: commands.set_terms,

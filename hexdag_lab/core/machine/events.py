@@ -32,6 +32,7 @@ from hexdag_lab.core.runs.model_calls import DEFAULT_MODELS, Models
 from hexdag_lab.core.runs.question import Ask
 from hexdag_lab.core.runs.region import Reach
 from hexdag_lab.core.runs.reuse import Made
+from hexdag_lab.core.runs.rulebook import RulesFile
 from hexdag_lab.core.runs.run import Bookmark, Failure, Outcome, RunStatus, Tried
 from hexdag_lab.core.runs.shards import ShardChange, ShardProgress
 from hexdag_lab.core.runs.value import ValueRef
@@ -175,6 +176,8 @@ class RunStarted(Event):
     subgraphs: Subgraphs = field(default=FrozenDict(), kw_only=True)
     notes: FrozenDict[tuple[NodeNote, ...]] = field(default=FrozenDict(), kw_only=True)  # of a fork, by node
 
+    rules: RulesFile | None = field(default=None, kw_only=True)
+    is_fork: bool = field(default=False, kw_only=True)  # only recorded with `rules`
     done_when: DoneWhen | None = field(default=None, kw_only=True)
     awaits_options: bool = field(default=False, kw_only=True)  # a question has started it: see `OptionsSet`
 
@@ -597,6 +600,41 @@ class NodeSucceeded(_Result):
 @record
 class ResultHeld(_Result):
     """A result arrived before the reports of its upstreams. It counts once they have arrived."""
+
+
+@record
+class RulesFileRead(Event):
+    """A lab has found other rules than the run had."""
+
+    file: RulesFile
+    by: str
+
+
+@record
+class RuleWritten(Event):
+    """A lab has put the line of the proposal `source` into the file with the rules."""
+
+    source: str
+    line: str
+    by: str
+
+
+@record
+class AnswerCheckBegan(Event):
+    """A marked answer goes to its agent, with the lines of the rules that have changed."""
+
+    node: str
+    version: int
+    by: str
+
+
+@record
+class AnswerCheckEnded(Event):
+    """An agent has kept its marked answer. With a `failure`, it has given no answer, and the mark stays."""
+
+    node: str
+    version: int
+    failure: Failure | None = None
 
 
 @record
@@ -1187,7 +1225,7 @@ AnyEvent = (
     | EvaluationsDropped | ResultsPruned | ControlEnded | ExperimentDiscarded | ExperimenterPaused | StudyExtended
     | CaseJobChanged | CaseTestCharged | CaseTested | CaseTestEnded | CaseTestStarted
     | JournalRepaired | NoteMissed | NotesRead | CallSkipped
-    | HoldFailed | HoldRenewed | ResultsHidden
+    | HoldFailed | HoldRenewed | ResultsHidden | RulesFileRead | RuleWritten | AnswerCheckBegan | AnswerCheckEnded
     | HoldBegan | HoldAnswered | HoldEnded | HoldsPaused | HoldsResumed | TurnBegan | TurnEnded | GoalChecked
     | SpendingAllowed | SpendingExpected | SpendingHeld | TrialProgressed | VoterAdded | VotersAskedAgain
     | CallReferred | ChangeReferred | RequestReplaced | RulesChanged | VoteHandedOver
@@ -1202,7 +1240,7 @@ AnyEvent = (
 #: internal bookkeeping: agents' hooks are not called for these
 UNHOOKED = (
     CaseJobChanged, CaseTestCharged, CaseTested, OutcomeRecorded, HoldFailed, HoldsPaused, HoldsResumed,
-    ResultsHidden, ReadingAsked, ReadingMoved,
+    ResultsHidden, ReadingAsked, ReadingMoved, RulesFileRead, RuleWritten, AnswerCheckBegan, AnswerCheckEnded,
     GoalChecked, JournalRepaired, NoteMissed, NotesRead, CallSkipped,
     ShardChanged, SpendingAllowed, SpendingExpected, SpendingHeld, TrialProgressed, TurnBegan, TurnEnded,
     ActionAdopted, CasesMatched, ItemsReturned, KeysRenamed, MatchClosed, CaseRated, CasesChecked, ChecksSet,

@@ -23,11 +23,12 @@ from hexdag_lab.core.runs.inputs import LOGIN
 from hexdag_lab.core.runs.question import Question
 from hexdag_lab.core.runs.rank import ranked
 from hexdag_lab.core.runs.reuse import UNUSED
+from hexdag_lab.core.runs.rulebook import NO_RULES, Rulebook
 from hexdag_lab.core.runs.run import SETTLED, NodeRecord, NodeState, RunStatus, Trial, Tried
 from hexdag_lab.core.votes.policies.tool_vote import ToolVote
 
 from . import events as ev
-from . import hiding
+from . import evolve_rules, hiding
 from .budget.item_costs import expected_cost
 from .budget.limits import charge, update_clock
 from .case_tests import evolve_tests
@@ -91,6 +92,8 @@ def evolve(state: RunState, event: ev.AnyEvent) -> RunState:
     for follow_ups in _FOLLOW_UPS:  # a table each for model calls, restarts and notes
         if kind in follow_ups:
             new_state = follow_ups[kind](state, new_state, event)
+    if kind in _FOR_RULES and (new_state.rulebook != NO_RULES or new_state.has_analyst):
+        new_state = evolve_rules.RULE_FOLLOW_UPS[kind](state, new_state, event)
     if kind in _WITH_RESULTS and (kind is ev.VersionCommitted or new_state.hides_result(event.node or "")):
         new_state = hiding.follow_results(state, new_state)
     if new_state.queue is not None:
@@ -208,6 +211,7 @@ def _run_started(state: RunState, event: ev.RunStarted) -> RunState:
         queue=None if event.queue is None else QueueState(event.queue, event.fence),
         day=begin_day(budget_of(event.budget), event.at, state.paid),
         awaits_options=event.awaits_options,
+        rulebook=NO_RULES if event.rules is None else Rulebook(event.rules.text, event.rules.path, event.is_fork),
     )
     for seat in event.seats:
         state = seated(state, seat, 0)
@@ -746,9 +750,13 @@ _EVOLVERS: dict[type, Evolver] = {
     ev.TrialStarted: _trial_started,
     ev.NodeTried: _node_tried,
 }
+#: these give nodes their results
+_WITH_RESULTS = frozenset({ev.NodeSucceeded, ev.NodeReused, ev.VersionCommitted, ev.AnswerCheckEnded})
 #: By type of event, what else it changes: the ledger of model calls, the counts of restarts, and the notes to nodes.
-_WITH_RESULTS = frozenset({ev.NodeSucceeded, ev.NodeReused, ev.VersionCommitted})  #: these give nodes their results
 _FOLLOW_UPS = (CALL_FOLLOW_UPS, RESTARTS, NOTE_FOLLOW_UPS)
+_FOR_RULES = frozenset(
+    {ev.RunStarted, ev.SeatTaken, ev.AttemptsSubmitted, ev.NodeSucceeded, ev.VersionCommitted, ev.ProposalSuperseded}
+)
 _UNHOOKED = frozenset(ev.UNHOOKED)
 _MEASURING = frozenset(
     {ev.NodeSucceeded, ev.NodeReused, ev.NodeFailed, ev.NodeRetrying, ev.VersionCommitted, ev.RunAttached}
@@ -765,6 +773,7 @@ def _evolver_tables() -> Iterator[Mapping[type, Evolver]]:
     yield {ev.VersionCommitted: evolve_versions.version_committed, ev.TrialProgressed: evolve_record.trial_progressed}
     yield {ev.StepsRepeated: evolve_repeats.steps_repeated, **evolve_cases.CASES}
     yield {ev.ResultsHidden: hiding.results_hidden}
+    yield evolve_rules.RULE_EVOLVERS
     yield evolve_queue.QUEUES
     yield reading_queue.READINGS
     yield dict.fromkeys((ev.ChangeWentWrong, ev.OutcomeRecorded), evolve_watches.verdict_reached)

@@ -51,7 +51,7 @@ def number_sources(state: RunState, name: str) -> NumberSources:
         if result is not None and (node == name or node in direct_names or result.size <= MAX_SOURCE):
             results[node] = result
     briefing = briefing_for(state, name)
-    asked = [state.discussion.goal, "" if briefing is None else briefing.question]
+    asked = [state.discussion.goal, "" if briefing is None else briefing.question, state.rulebook.text]
     descriptions = []
     for node in (name, *above):
         spec = dag.nodes[node]

@@ -38,6 +38,7 @@ from hexdag_lab.core.runs.question import Ask
 from hexdag_lab.core.runs.ratings import CaseCheck, CheckFunction, Rating
 from hexdag_lab.core.runs.region import Reach
 from hexdag_lab.core.runs.reuse import Found
+from hexdag_lab.core.runs.rulebook import RulesFile
 from hexdag_lab.core.runs.run import Bookmark, Failure, Outcome, Tried
 from hexdag_lab.core.runs.sandbox import Denial, Measure
 from hexdag_lab.core.runs.steps import StepIntent
@@ -109,6 +110,7 @@ class StartRun(_Sent):
     notes: FrozenDict[tuple[NodeNote, ...]] = field(default=FrozenDict(), kw_only=True)
     done_when: DoneWhen | None = field(default=None, kw_only=True)
     awaits_options: bool = field(default=False, kw_only=True)
+    rules: RulesFile | None = field(default=None, kw_only=True)
 
 
 @record
@@ -242,6 +244,28 @@ class SetModels(_Order):
     """Use other prices and settings for the run's further calls of models."""
 
     models: Models
+
+
+@record
+class SetRulesFile(_Order):
+    """Give a run the team's rules as they are now."""
+
+    file: RulesFile
+
+
+@record
+class NoteRuleWritten(_Order):
+    """The line of an applied proposal is in the file with the rules."""
+
+    proposal: str
+    line: str
+
+
+@record
+class CheckAnswers(_Order):
+    """Send the marked answers among some nodes to their agents."""
+
+    nodes: tuple[str, ...]
 
 
 @record
@@ -761,6 +785,7 @@ class Suspended(_OfAttempt):
     step: StepIntent | None = None
     gave_up: str = ""
     lacks_login: str = ""
+    keeps_answer: bool = False  #: it waits for nothing: its agent has checked a marked answer, which stands
 
 
 Closing = Literal["", "stop", "new_key", "new_agent", "shrink"]
@@ -985,18 +1010,18 @@ Message = (
     | ResultKept | PreviewMade | LookedUp | LeaseTaken | LeaseBusy | LeaseLost
     | VoterAbsent | AnswererAbsent | HooksReturned | ChargeExperimenter | Reviewed | Called | Slept | Tick | Dispatch
     | LoginGiven | RecordGoalCheck | SetOptions | AskAgain
-    | HideResults
+    | HideResults | SetRulesFile | NoteRuleWritten | CheckAnswers
     | AgentQueued | SetToolPolicy | SetQueueTerms | AddCases | RetryCases | CancelCases | Poll | ArchiveCases
 )  # fmt: skip
 
-check_nested(Ask, Bookmark, Call, Failure, Files, Fingerprint, ValueRef, Measure, Proof, Stamp)
+check_nested(Ask, Bookmark, Call, Failure, Files, Fingerprint, ValueRef, Measure, Proof, RulesFile, Stamp)
 
 #: reports of processes that call agents, which may be another process than the leader
 ANSWERS: tuple[Any, ...] = (VoterAbsent, AnswererAbsent, HooksReturned, Reviewed, Called, Replied, AgentQueued)
 #: what people send: it can wait until a process leads
 DECISIONS: tuple[Any, ...] = (CastBallot, AnswerQuestion)
 COMMANDS: tuple[Any, ...] = (
-    HideResults,
+    HideResults, SetRulesFile, NoteRuleWritten, CheckAnswers,
     ChargeExperimenter, SetModels, ReserveCall, StopNode, AllowSpending, ExpectSpending, TellAgent, RateCase, SetChecks,
     StartRun, Join, Propose, CastBallot, AnswerQuestion, TryOut, Judge, Withdraw, Pause, Resume, Finish, Want, Attach,
     Leave, MarkFiles, SubmitExperiment, EndStudy, ExperimenterAbsent, ExperimenterDone, StopExperiment,

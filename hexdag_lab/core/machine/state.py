@@ -26,6 +26,7 @@ from hexdag_lab.core.runs.files import Files
 from hexdag_lab.core.runs.question import Question
 from hexdag_lab.core.runs.rank import Ranks, ranked
 from hexdag_lab.core.runs.region import Reach
+from hexdag_lab.core.runs.rulebook import NO_RULES, Rulebook
 from hexdag_lab.core.runs.run import RESTING, SETTLED, Claim, NodeRecord, NodeState, RunStatus, Trial
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.votes.agent import Seat
@@ -263,6 +264,7 @@ class RunState(NamedTuple):
 
     # -- Questions in cells
     awaits_options: bool = False  #: whether a question has started the run, and no `lab.live` has taken it over
+    rulebook: Rulebook = NO_RULES  #: the team's rules, and what follows from them
 
     @property
     def started(self) -> bool:
@@ -277,6 +279,11 @@ class RunState(NamedTuple):
     def lacks_plan(self) -> bool:
         """Whether it has a goal, and no graph to reach it."""
         return bool(self.discussion.goal) and not len(self.dag)
+
+    @property
+    def has_analyst(self) -> bool:
+        """Whether one of its agents computes, and may take tasks here."""
+        return self.queue is None and self.study is None and any(seat.computes for seat in self.seats.values())
 
     @property
     def at_work(self) -> int:

@@ -17,6 +17,7 @@ from .items import MapInstructions
 from .memo import NumberSources
 from .model_calls import DEFAULT_MODELS, AgentLimits, CallSettings, Models
 from .notes import NO_NOTES, NodeNotes
+from .rulebook import TaskRules
 from .run import Bookmark, Failure
 from .sandbox import Confined
 from .steps import EarlierSteps
@@ -163,6 +164,9 @@ class Task(NamedTuple):
 
     # -- A memo: a language model's task below an answer
     memo: NumberSources | None = None
+
+    # -- A node: the team's rules, if an agent runs it
+    rules: TaskRules = TaskRules()
 
     @property
     def id(self) -> AttemptId:

@@ -145,6 +145,8 @@ class Seat:
     verifies: bool = field(default=False, repr=False, kw_only=True)  #: it runs code when it votes on an answer
     sandbox: Sandbox | None = field(default=None, repr=False, kw_only=True)  #: for its code; None: it is turned off
     tools: tuple[str, ...] | None = field(default=None, repr=False, kw_only=True)
+    #: those of an agent that computes, without keys. If they change, its answers are marked
+    instructions: str | None = field(default=None, repr=False, kw_only=True)
 
     @property
     def is_built_in(self) -> bool:

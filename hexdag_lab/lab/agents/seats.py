@@ -78,6 +78,7 @@ def seat_of(agent: Agent, shipping: Shipping, keys: Keys, desk: str = "") -> Sea
         does=encodable(masked_text(agent.does)), acts_unasked=getattr(agent.run, "acts_unasked", False) is True,
         runs_by=_runs_by(agent.run), computes=computes, verifies=verifies, sandbox=getattr(runs_code, "sandbox", None),
         tools=_tool_names(agent),
+        instructions=encodable(masked_text(getattr(agent, "instructions", ""))) if computes else None,
     )  # fmt: skip
 
 

@@ -14,6 +14,7 @@ from collections.abc import Callable, Container, Coroutine, Iterable, Iterator
 from concurrent.futures import Future, wait
 from contextlib import ExitStack, contextmanager, suppress
 from itertools import count
+from pathlib import Path
 from typing import Any, NamedTuple, TypeVar
 
 from hexdag_lab.agents import Agent
@@ -113,6 +114,9 @@ class Connection:
         self.guests: dict[str, Agent] = {}
         self.held = HeldRuns(self.feed)
         self.started_runs: set[str] = set()
+        self.only_follows = leader is False
+        self.rules_path: Path | None = None  #: of the file with the team's rules
+        self.rule_writers: dict[str, threading.Lock] = {}  #: a lock for each run whose lines this lab writes there
         self.unread = UnreadResults()
         self.given: dict[str, Dag] = {}
         self.idle_agents: dict[tuple[str, str], int] = {}
@@ -175,6 +179,7 @@ class Connection:
         self.held.remove(run)
         self.names.forget(run)
         self.given.pop(run, None)
+        self.rule_writers.pop(run, None)
         self._succession.discard(run)
 
     def run(self, work: Coroutine[Any, Any, T], timeout: float | None = None) -> T:

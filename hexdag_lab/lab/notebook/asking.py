@@ -23,7 +23,7 @@ from hexdag_lab.core.machine.history import divergence_of
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.votes.policy import Policy
-from hexdag_lab.lab import runs
+from hexdag_lab.lab import rules, runs
 from hexdag_lab.lab.connection.connection import Connection
 from hexdag_lab.lab.pull.notebook_json import cells_of
 from hexdag_lab.lab.run_index import checked_id
@@ -136,6 +136,7 @@ def submit(question: Draft, graph: LiveGraph, run: AnsweringRun) -> None:
     spec = question.spec
     graph.update()
     _check_place(graph, spec)
+    rules.read_rules(run._connection, run.id)
     shipping, state = run._connection.shipping, graph.feed.state
     inputs = {}
     for key, value in question.values.items():
@@ -148,6 +149,8 @@ def submit(question: Draft, graph: LiveGraph, run: AnsweringRun) -> None:
     keys = {name: key for name, key in own_inputs(spec).items() if isinstance(question.values[key], TakenValue)}
     questions_in(graph.shell).add(asked, {name: inputs[key] for name, key in keys.items()})
     graph.update()
+    if spec.name not in graph.sync.behind:  # else the agent would check what the cell is about to replace
+        rules.check_answers(run._connection, run.id, [spec.name])
 
 
 def _check_name(shell: InteractiveShell, name: str, names: Sequence[str], text: str) -> None:

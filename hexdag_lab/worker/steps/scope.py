@@ -53,8 +53,9 @@ class AttemptSuspended(BaseException):
         lacks_login: str = "",
         step: StepIntent | None = None,
         gave_up: str = "",
+        keeps_answer: bool = False,
     ) -> None:
-        self.lacks_login = lacks_login
+        self.lacks_login, self.keeps_answer = lacks_login, keeps_answer
         self.proposal, self.asks, self.lacks_money, self.step, self.gave_up = proposal, asks, lacks_money, step, gave_up
         super().__init__(proposal)
 

@@ -25,6 +25,7 @@ from hexdag_lab.core.runs.items import ItemReport
 from hexdag_lab.core.runs.model_calls import CallReceipt, CallSource, Models
 from hexdag_lab.core.runs.question import Ask
 from hexdag_lab.core.runs.reuse import Made
+from hexdag_lab.core.runs.rulebook import RulesFile
 from hexdag_lab.core.runs.run import Failure, NodeState, RunStatus, Tried
 from hexdag_lab.core.runs.sandbox import Measure
 from hexdag_lab.core.runs.steps import StepIntent, StepOutcome, StepPlace
@@ -94,6 +95,10 @@ SENTENCES = [
     (ev.RunPaused(1, 0.0, "ada"), "paused by ada"),
     (ev.HoldBegan(2, 0.0, "fit", 1, "scout", 1, 60.0), "the nodes below fit wait for scout"),
     (ev.HoldAnswered(3, 0.0, "fit", 1, "scout", 1, "p1"), "the nodes below fit wait for the decision on p1"),
+    (ev.RulesFileRead(4, 0.0, RulesFile("Net."), "ada"), "ada gave the run the team's present rules"),
+    (ev.RuleWritten(4, 0.0, "p1", "- Net.", "ada"), "ada wrote the line of p1 into the team's rules"),
+    (ev.AnswerCheckBegan(4, 0.0, "fit", 1, "ada"), "ada has the answer of fit checked against the changed rules"),
+    (ev.AnswerCheckEnded(4, 0.0, "fit", 1), "fit keeps its answer under the changed rules"),
     (ev.ResultsHidden(4, 0.0, ("fit",), "ada"), "ada hides the results of fit"),
     (ev.HoldFailed(4, 0.0, "fit", 1, "scout", 1, "q1"), "the nodes below fit wait for the answer to q1"),
     (ev.HoldRenewed(4, 0.0, "fit", 1, "scout", 1), "scout is asked again about fit"),

@@ -102,6 +102,9 @@ def ended_again(step: Step, m: ms.Succeeded | ms.Failed | ms.Skipped | ms.Suspen
 
 def _give_up(step: Step, node: str, failure: Failure, seconds: float) -> None:
     """No attempt is left: let `on_error` stand in, once, or let the node fail."""
+    if node in step.state.rulebook.checks:  # it has an answer, which keeps its value and its mark
+        step.emit(ev.AnswerCheckEnded, node=node, version=step.state.version, failure=failure)
+        return
     rec = step.state.nodes[node]
     spec = step.state.dag.entries[node].spec
     if spec.on_error is not None and spec.each is None and rec.rescue is None:

@@ -25,6 +25,7 @@ from hexdag_lab.core.dag.wiring import MANY
 from hexdag_lab.core.machine import effects as ef
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine import rule_checks, rules
 from hexdag_lab.core.machine.answers import answers_above, computation_of, computes, run_inputs_for, takes_all_inputs
 from hexdag_lab.core.machine.budget.limits import Purse, purse
 from hexdag_lab.core.machine.discussion import briefings
@@ -48,6 +49,7 @@ from hexdag_lab.core.runs.inputs import LOGIN
 from hexdag_lab.core.runs.items import MapInstructions
 from hexdag_lab.core.runs.model_calls import DEFAULT_MODELS, CallSettings
 from hexdag_lab.core.runs.region import Reach, regions_of
+from hexdag_lab.core.runs.rulebook import TaskRules
 from hexdag_lab.core.runs.run import NodeRecord, NodeState, RunStatus
 from hexdag_lab.core.runs.shards import SHARD_FENCES, ShardRole
 from hexdag_lab.core.runs.value import ValueRef
@@ -66,6 +68,7 @@ from .readiness import current_wave
 NOTHING = ValueRef("json", 4, sha256(b"null").hexdigest(), b"null")
 POLL_TIMEOUT = 300.0  #: seconds, by default. A source that hangs would otherwise end all polls, unnoticed
 _NOTHING_TAKEN = Taken()
+_NO_RULES = TaskRules()
 #: what a success reports, in the order of the tuples in `RunState.held`
 _RESULT_FIELDS = ("fence", "seconds", "result", "worker", "preview", "files", "output")
 
@@ -374,6 +377,7 @@ def task_of(state: RunState, name: str) -> Task:
         computation=computation,
         memo=memo,
         answers_above=answers_above(state, name) if spec.agent else (),
+        rules=rules.rules_of_task(state, name) if spec.agent else _NO_RULES,
         spending=state.spending(spec.agent) if spec.agent else None,
         goal=state.discussion.goal if spec.agent else "",
         briefing=briefings.briefing_for(state, name) if spec.agent and state.discussion.turns else None,
@@ -405,7 +409,8 @@ def _next_fence(state: RunState, spec: NodeSpec, record: NodeRecord) -> int:
 def _first_task(step: Step, name: str) -> Task:
     if _is_spread(step.state, step.state.dag.entries[name].spec):
         return submit_shard(step, name, step.state.nodes[name].fence - SHARD_FENCES)
-    return task_of(step.state, name)
+    task = task_of(step.state, name)
+    return rule_checks.as_check(step.state, task) if name in step.state.rulebook.checks else task
 
 
 def submit_shard(step: Step, name: str, fence: int) -> Task:

@@ -116,6 +116,14 @@ def seen_by(event: ev.AnyEvent, viewer: str, state: RunState) -> ev.AnyEvent:
     return replace(event, ballot=proposal.shown_to(viewer, event.ballot, state.policy_for(proposal)))
 
 
+def _about_check(event: ev.AnswerCheckBegan | ev.AnswerCheckEnded) -> str:
+    if isinstance(event, ev.AnswerCheckBegan):
+        return f"{event.by} has the answer of {event.node} checked against the changed rules"
+    if event.failure is None:
+        return f"{event.node} keeps its answer under the changed rules"
+    return f"{event.node} could not be checked against the changed rules: {event.failure}"
+
+
 def _about_shard(event: ev.ShardChanged) -> str:
     match event.change:
         case "started":
@@ -287,6 +295,10 @@ def _about_run(event: ev.AnyEvent, node: str | None) -> str:  # noqa: C901
             return f"{event.by} changed who decides later calls of tools: {event.tool_policy}"
         case ev.ModelsSet():
             return f"{event.by} changed the prices or settings for calls of models"
+        case ev.RulesFileRead():
+            return f"{event.by} gave the run the team's present rules"
+        case ev.RuleWritten():
+            return f"{event.by} wrote the line of {event.source} into the team's rules"
         case ev.ResultsHidden():
             return f"{event.by} hides the results of {listed(event.nodes)}"
         case ev.HoldsPaused():
@@ -301,6 +313,8 @@ def _about_run(event: ev.AnyEvent, node: str | None) -> str:  # noqa: C901
 def _about_node(event: ev.AnyEvent) -> str:  # noqa: C901
     name = event.node
     match event:
+        case ev.AnswerCheckBegan() | ev.AnswerCheckEnded():
+            return _about_check(event)
         case ev.NodeStarted():
             where = f" on {event.worker}" if event.worker else ""
             return f"{name} started{where}" + (f" ({event.why})" if event.why else "")

@@ -34,7 +34,9 @@ def ask_before_repeats(step: Step) -> None:
 
 
 def _ask(step: Step, node: str, restarts: NoteRestarts, key: str) -> None:
-    text = f"{node} has effects=True, and has run before the note of v{restarts.repeat_due}."
+    proposal = step.state.proposals.get(step.state.versions[restarts.repeat_due - 1].proposal or "")
+    cause = "new answer" if proposal is not None and proposal.is_answer else "note"
+    text = f"{node} has effects=True, and has run before the {cause} of v{restarts.repeat_due}."
     options = (RUN_AGAIN, SKIP if restarts.result is None else KEEP)
     ask = Ask(f"{text} Should it run again, and repeat its effects?", options, key=key, needs_person=True)
     question = questions.ask(step, node, f"{step.state.run}/{node}-{key}", ask)

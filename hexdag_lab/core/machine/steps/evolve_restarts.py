@@ -114,7 +114,10 @@ def _with_note_restarts(before: RunState, state: RunState, e: ev.VersionCommitte
     if state.steps.note_restarts:
         given = [name for name, outcome in e.changeset.results.items() if outcome is not None]
         state = note_restarts.after_given_results(state, given)
-    if not (e.changeset.noted or e.changeset.unnoted):
+    # The new answer that ends a check was not asked for by the nodes below it, so they ask before they repeat effects.
+    proposal = before.proposals.get(e.proposal) if before.rulebook.checks else None
+    ends_check = proposal is not None and proposal.node in before.rulebook.checks
+    if not (e.changeset.noted or e.changeset.unnoted or ends_check):
         return state
     told_nodes = {name for name in e.changeset.unnoted if _is_told_of_actions(state, name)}
     told_nodes |= noted_without_conversation(before, e)
@@ -212,6 +215,7 @@ RESTARTS: dict[type, Callable[[RunState, RunState, Any], RunState]] = {
     ev.NodeSucceeded: _node_succeeded,
     ev.VersionCommitted: _version_committed,
     ev.NoteMissed: _note_missed,
+    ev.AnswerCheckBegan: lambda before, state, e: _count(state, [e.node], "reruns"),
     ev.NodeReused: _node_reused,
     ev.NodeCheckpointed: _node_checkpointed,
     ev.RunEnding: lambda before, state, e: drop_waits_of_ended(state),

@@ -36,7 +36,7 @@ def run_demo(options: argparse.Namespace, model: Endpoint | None) -> None:
     pager = DemoPager(console, waits=is_watched and not options.yes)
     modeller = None if model is None else _modeller(model)
     with (
-        Lab(pool=options.pool, store=options.store, leader=True, owner=options.owner) as lab,
+        Lab(pool=options.pool, store=options.store, leader=True, owner=options.owner, rules=None) as lab,
         ExitStack() as stack,
     ):
         options.run_id = free_run_id(lab, options.run_id)
