@@ -59,7 +59,9 @@ def assumptions_in(source: str, node: str) -> FrozenDict[WrittenAssumption]:
 def ordered_assumptions(source: str, node: str) -> tuple[WrittenAssumption, ...]:
     """Return them in the order of the signature, which has the weightiest first."""
     return tuple(
-        WrittenAssumption(each.name, str(each.question), tuple(map(str, each.options)), str(each.option))
+        WrittenAssumption(
+            each.name, " ".join(str(each.question).split()), tuple(map(str, each.options)), str(each.option)
+        )
         for each in _parameters(source, node)
         if not _fault_of(each)
     )
