@@ -10,6 +10,7 @@ from hexdag_lab.agents.models.config import (
     Mind,
     ModelQuestion,
 )
+from hexdag_lab.core.machine.rules import rules_for_agents
 from hexdag_lab.core.runs.agent_calls import Call
 from hexdag_lab.runtime.agents.agent_runner import Context
 from hexdag_lab.worker.reporter.agent_link import AgentLink
@@ -55,3 +56,8 @@ async def ask_about(
 def link_of(context: Context) -> AgentLink | None:
     """Users' tests pass stand-ins for a context, which have only its documented fields."""
     return getattr(context, "link", None)
+
+
+def rules_of(context: Context) -> str:
+    """Return the team's rules for a vote, a plan or a reply; empty if the run's agents get none."""
+    return rules_for_agents(context.run.state)

@@ -14,6 +14,7 @@ from contextlib import suppress
 from typing import Any
 
 from pydantic import PydanticUserError, TypeAdapter, ValidationError
+from pydantic_ai import Tool
 
 from hexdag_lab.agents.llm.asking import goal_text
 from hexdag_lab.agents.llm.whole_inputs import WholeInputs
@@ -58,6 +59,7 @@ from .assumption_checks import dropped_assumptions
 from .prompts import DOES
 from .tries import TriedFunction, Tries
 
+KEEP_TOOL = "keep_answer"
 MAX_ACTION = 400  #: characters of the line about one action
 MAX_QUOTED = 80  #: characters of a reply in an error
 MAX_CLOSED = 10  #: files that the log names as closed
@@ -67,8 +69,6 @@ NO_CODE = TriedFunction(source="", outcome="", pictures=(), tried=None)
 
 class Analysis:
     """One attempt of a node whose agent computes. It is the `Supervisor` of its conversation."""
-
-    lab_tools = frozenset({TRY_TOOL})
 
     def __init__(self, agent: Works, given: dict[str, Any]) -> None:
         """This reads all inputs, and may take a while."""
@@ -84,6 +84,9 @@ class Analysis:
         self._inputs_text = describe_inputs(self._inputs, source_texts(self._tries.scratch, self._tries.given))
         self._pictures = shown_pictures_in(self._inputs)
         self._reader = NoteReader(ctx)
+        self._checks_rules = bool(ctx.task.rules.changes)  # its answer was written before they changed
+        self._wants_to_keep = False
+        self.lab_tools = frozenset({TRY_TOOL, KEEP_TOOL} if self._checks_rules else {TRY_TOOL})
         self._present: TriedFunction | None = None  # the code that the node has already
         self._is_reminded = False
         self._explained_failure = 0  # how many definitions there were when the model was last told which one stands
@@ -127,11 +130,15 @@ class Analysis:
             pictures=pictures,
             answer_turn=self._answer_turn,
             old_tools={OLD_TRY_TOOL: TRY_TOOL},
+            rules=ctx.task.rules.text,
         )
         no_inputs = WholeInputs({}, reader=self._agent.mind)
-        words = await self._agent.converse(
-            question, no_inputs, ctx.log, self._reader, lab_tools=[self._tries.toolset], supervisor=self
-        )
+        tools: list[Any] = [self._tries.toolset]
+        if self._checks_rules:
+            tools.append(Tool(self._keep_answer, name=KEEP_TOOL, description=prompts.KEEP_TOOL))
+        words = await self._agent.converse(question, no_inputs, ctx.log, self._reader, lab_tools=tools, supervisor=self)
+        if self.is_finished:
+            ctx.keep_answer()
         note_sandbox_files(self._tries.read_files)
         return self._as_result(words)
 
@@ -140,7 +147,7 @@ class Analysis:
         notes = tuple(self._reader.notes)
         follows_words = answer is not None and not answer.source
         turn = AnswerTurn("run", self._question, tuple(self._inputs), notes, follows_words=follows_words)
-        return turn._replace(corrected_reply=self._corrected_reply)
+        return turn._replace(checks_rules=self._checks_rules, corrected_reply=self._corrected_reply)
 
     # -- the prompt
 
@@ -173,7 +180,7 @@ class Analysis:
         if (answer := self._computation.answer) is not None:
             present = self._present or NO_CODE
             has_lost_note = not set(answer.note_texts) <= set(map(masked_words, task.notes.texts))
-            may_stay = present.tried is not None and not has_lost_note
+            may_stay = present.tried is not None and not has_lost_note and not self._checks_rules
             parts += prompts.present_answer_text(answer, present.outcome, may_stay=may_stay)
             parts.append(prompts.NOTE_IS_REMOVED if has_lost_note else "")
         kind = return_type(self._ctx)
@@ -182,15 +189,20 @@ class Analysis:
         if (name := python_name(self._ctx.node)) in self._inputs:
             parts.append(prompts.HIDES_INPUT.format(name=name))
         text = "\n\n".join(filter(None, parts))
-        date = prompts.date_text(self._computation.asked_at)
-        known = prompts.known_assumptions_text(self._computation.assumptions)
-        return "\n".join([text, prompts.ASSUMPTIONS, *known, date, prompts.libraries_text()])
+        lines = [text, prompts.ASSUMPTIONS, *prompts.known_assumptions_text(self._computation.assumptions)]
+        lines += [prompts.date_text(self._computation.asked_at), prompts.libraries_text()]
+        if self._checks_rules:  # last, since it overrides the request to define a function
+            lines += ["", prompts.RULES_HAVE_CHANGED.format(changes="\n".join(task.rules.changes))]
+        return "\n".join(lines)
 
     # -- the model's replies
 
     async def review(self, reply: str, calls: AnswerCalls, allowance: CallsLeft) -> str:
         """Return what the model is told after a reply; empty if those words are the result."""
         self._replies += 1
+        if self._repeats_checked_answer(reply):  # a proposal would change nothing
+            self._wants_to_keep = True
+            return ""
         if (definition := self._standing_definition()) is None:
             if reminder := self._ask_for_function(allowance):
                 return reminder
@@ -245,7 +257,7 @@ class Analysis:
         if not definition.source:  # its words are its result, which screens mark as not computed
             return ()
         task = self._ctx.task
-        asked = [self._question, *self._reader.notes, self._agent.mind.instructions]
+        asked = [self._question, *self._reader.notes, task.rules.text, self._agent.mind.instructions]
         # The screen shows these beside the words, which may well name a threshold such as "90 days".
         asked += (each.option for each in assumptions_in(definition.source, task.node).values())
         return unfound_numbers(words.strip(), results=[definition.outcome], asked=asked, inputs=self._inputs_text)
@@ -286,6 +298,28 @@ class Analysis:
         problem = f"{self._agent.agent} has defined no function, and its reply {shortened(words, MAX_QUOTED)!r}"
         fix = f"ask for code with {steer_call(self._ctx.task.run, self._ctx.node)}, or use a stronger model"
         raise SchemaError(f"{problem} does not fit the return type {inspect.formatannotation(kind)}; {fix}")
+
+    # -- an answer from before the rules changed
+
+    @property
+    def is_finished(self) -> bool:
+        return self._wants_to_keep and self._can_keep()
+
+    async def _keep_answer(self, reason: str = "") -> str:  # people read the reason in the conversation
+        """This is no step, since it has no effect of its own. A replay of the model's call repeats it."""
+        self._wants_to_keep = True
+        return prompts.IS_KEPT if self._can_keep() else prompts.CANNOT_KEEP
+
+    def _can_keep(self) -> bool:
+        answer = self._computation.answer
+        has_failed = self._present is not None and self._present.tried is None
+        return answer is not None and not has_failed and answer.is_for(self._computation.question, self._reader.notes)
+
+    def _repeats_checked_answer(self, words: str) -> bool:
+        answer, definition = self._computation.answer, self._standing_definition() or NO_CODE
+        if answer is None or not self._checks_rules or not self._can_keep():
+            return False
+        return definition.source == answer.source and self._has_passed(words)
 
     # -- the answer
 

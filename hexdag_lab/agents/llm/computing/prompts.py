@@ -32,15 +32,22 @@ Then reply in a few words that stand alone, with numbers only from its value."""
 ASSUMPTIONS = """Never ask back. Where a careful colleague could read the question otherwise, add a parameter like
 week: Annotated[Literal["from Monday", "from Sunday"], "When does a week begin?"] = "from Monday"
 with your reading as the default. Up to 4, the weightiest first, with 2 to 4 working options each.
-Add none for what the question, a note or the data settles."""
+Add none for what the question, a note, a rule or the data settles."""
 KNOWN = "Other answers have these. If you have the same doubt, copy its name, question and options:"
 DECIDED = """People have decided these. If one bears on your answer, keep it as such a parameter, with all options
-working, since they may decide anew. Leave it out only if the question or a note settles it:"""
+working, though a rule names it: they may decide anew. Leave it out only if the question or a note settles it:"""
 MAX_KNOWN = 40  #: undecided assumptions in a prompt
 ANY_RESULT = "a number, plain table, Matplotlib figure or dict"
 HIDES_INPUT = "Do not call {name} yourself: its definition hides the input of that name."
 NOTE_IS_REMOVED = """That answer follows a note which has been taken back. Answer anew, and keep only
 what the question and any notes below ask for."""
+RULES_HAVE_CHANGED = """Since that answer, these lines of your rules or instructions were added (+) or removed (-):
+{changes}
+If the answer follows them as it is, or they do not bear on it, call keep_answer and nothing else.
+Otherwise answer anew."""
+KEEP_TOOL = "Keep your present answer, with its code and its words. This ends the task."
+IS_KEPT = "It is kept."
+CANNOT_KEEP = "It cannot be kept, because its code fails or a note has come since. Answer anew."
 
 # After a try
 NO_OUTPUT = "It has printed nothing."

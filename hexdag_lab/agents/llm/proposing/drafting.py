@@ -8,7 +8,7 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from hexdag_lab.agents.assistants.tools.case_text import bad_cases_text, prompts_text
-from hexdag_lab.agents.llm.asking import ask_about, goal_text, link_of
+from hexdag_lab.agents.llm.asking import ask_about, goal_text, link_of, rules_of
 from hexdag_lab.agents.llm.reading import (
     described_inputs,
     look_function,
@@ -169,6 +169,7 @@ async def draft_change(mind: Mind, context: Context, occasion: DraftOccasion, ed
         look=look_function(state, mind),
         matter="\n".join([goal, f"Operations: {listed}", occasion.text, asked]) + read.recording_key,
         link=link_of(context),
+        rules=rules_of(context),
     )
     answer = await ask_about(mind, question, read, _log.warning)
     change = change_for(answer)

@@ -70,6 +70,7 @@ class Memo:
     """
 
     lab_tools: frozenset[str] = frozenset()
+    is_finished = False
 
     def __init__(self, ctx: RunContext, mind: Mind, reader: NoteReader, prompt: str, seen: str, *, acts: bool) -> None:
         assert ctx.task.memo is not None

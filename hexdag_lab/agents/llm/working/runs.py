@@ -70,6 +70,7 @@ class Runs:
             "run", "" if ctx is None else ctx.node, RUN, prompt, _returns(ctx),
             spending=lambda: spending, called=_ignore if ctx is None else ctx.called, matter=matter,
             link=None if ctx is None else AgentLink.in_node(ctx.task.proposer), pictures=given.pictures,
+            rules="" if ctx is None else ctx.task.rules.text,
         )  # fmt: skip
         reader, memo = NoteReader(ctx), None
         if ctx is not None and ctx.task.memo is not None and question.form is str:

@@ -41,6 +41,10 @@ class Supervisor(Protocol):
 
     lab_tools: frozenset[str]  #: the tools that the lab has added. Whatever they raise is a fault of the machine
 
+    @property
+    def is_finished(self) -> bool:
+        """Whether a call of one of those tools has ended the conversation, so that it needs no reply."""
+
     async def review(self, reply: str, calls: AnswerCalls, allowance: CallsLeft) -> str:
         """Return what the model is told next; empty if its reply is the result."""
 
@@ -103,6 +107,8 @@ async def _converse(
                     parts = list(node.request.parts)
                     if notes := reader.look():
                         parts.append(UserPromptPart(notes_text(notes)))
+                    if supervisor is not None and supervisor.is_finished:
+                        return ""
                     if supervisor is not None and allowance.must_reply:
                         parts.append(Reminder(supervisor.last_call_text()))
                     node.request.parts = parts
