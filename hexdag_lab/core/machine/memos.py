@@ -51,12 +51,19 @@ def number_sources(state: RunState, name: str) -> NumberSources:
         if result is not None and (node == name or node in direct_names or result.size <= MAX_SOURCE):
             results[node] = result
     briefing = briefing_for(state, name)
-    asked = [state.discussion.goal, "" if briefing is None else briefing.question, state.rulebook.text]
+    asked = [
+        state.discussion.goal,
+        state.rulebook.text,
+        "" if briefing is None else briefing.question,
+        state.rulebook.text,
+    ]
     descriptions = []
     for node in (name, *above):
         spec = dag.nodes[node]
         if spec.agent is not None:
             asked += [unmasked_question_of(spec), *state.nodes[node].notes.texts]
+        if (seat := state.seats.get(spec.agent or "")) is not None:
+            asked.append(seat.instructions or "")
         if spec.answer is not None:
             descriptions.append(spec.answer.inputs_text)
             asked += (each.option for each in assumptions_of(spec.answer, node).values())

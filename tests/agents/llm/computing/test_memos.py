@@ -147,3 +147,22 @@ def test_only_the_reviewer_advises_on_a_plan_and_the_planner_gets_words_and_assu
     run.wait(30)
     assert "Look at the north next." in planner.asked[-1].prompt
     assert "Do returns count?" in planner.asked[-1].prompt
+
+
+@pytest.mark.slow
+def test_on_workers_a_long_memo_finds_its_numbers_in_the_rules_and_in_a_large_table(serve, tmp_path):
+    rules = tmp_path / "HEXDAG.md"
+    rules.write_text("Our target is 7,500.5 units.")
+    table = "def total(sales):\n    return pd.DataFrame({'units': range(100_000, 160_000)})\n"
+    text = (
+        " ".join(f"Shop {100_000 + 100 * shop:,} is far above 7,500.5, as planned." for shop in range(500)) + " 4.25%"
+    )
+    with hx.Lab(store=tmp_path / "lab", rules=rules) as lab:
+        add_analyst(lab, serve, python(table), "All units.")
+        add_writer(lab, serve, text, does="Writes memos")
+        add_reviewer(lab, serve)
+        run = start(lab)
+        assert run.wait(240)["memo"] == text
+        assert run.unsupported("memo") == ["4.25%"]
+        assert finding_of(run.view, "memo")["is_checked"]
+        assert "hx.task(" in run.code()
