@@ -30,6 +30,7 @@ from hexdag_lab.core.dag.code.source.literals import Literals, bracketed, node_c
 from hexdag_lab.core.dag.code.source.text_nodes import full_source, own_data
 from hexdag_lab.core.dag.code.syntax import bindings, body_of, compiled, packages_in, parsed
 from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.shown_tasks import shown_params
 from hexdag_lab.core.dag.structure.entry import Entry
 from hexdag_lab.core.dag.tasks import TEXT, TITLE, VERSION, is_task, task_name
