@@ -28,6 +28,14 @@ WRITES = [
     "select forget()",
     "select nextval('numbers')",
     "select set_config('transaction_read_only', 'off', true), forget()",
+    "select set_config('transaction_read_only', null, true), nextval('numbers')",
+    "select set_config('transaction_' || 'read_only', null, true), setval('numbers', 9)",
+    """select pg_catalog."set_config"/**/('Transaction_Read_Only', null, true), nextval('numbers')""",
+    r"""select U&"set\005fconfig"('transaction_read_only', null, true), nextval('numbers')""",
+    "select query_to_xml('select set_' || 'config(''transaction_read_only'', null, true)', true, true, ''), forget()",
+    "select unlock(), nextval('numbers')",
+    """select *, nextval('numbers') from "Odd view" """,
+    "explain analyze update pg_settings set setting = null where name = 'transaction_read_only'",
     "explain analyze delete from purchases",
     "do $$ begin delete from purchases; end $$",
     "copy purchases to stdout",
@@ -35,6 +43,10 @@ WRITES = [
 WAYS_TO_WRITE = """
 create sequence numbers;
 create function forget() returns void as 'delete from purchases' language sql;
+create function unlock() returns int as 'begin reset transaction_read_only; return 1; end' language plpgsql;
+create view "Odd view" as select unlock();
+create function twice(n int) returns int as 'begin return 2 * n; exception when others then return 0; end'
+language plpgsql;
 """
 
 
@@ -57,6 +69,22 @@ def test_no_query_writes_whatever_the_driver_and_the_engine(lab, serve, postgres
     assert "These have passed: []" in model.asked[-1].prompt
     assert "purchases(id integer, customer integer, amount integer, PRIMARY KEY (id), FOREIGN" in model.asked[0].prompt
     assert postgres.execute("select count(*), nextval('numbers') from purchases", shop) == [(2, 1)]
+
+
+@pytest.mark.parametrize("driver", DRIVERS)
+def test_queries_that_only_look_like_a_way_out_are_run(postgres, shop, driver):
+    cases = {
+        "show transaction_read_only": "on",
+        "select set_config('timezone', 'UTC', true)": "UTC",
+        "select 'set_config' not like 'nextval(%'": True,
+        "select twice(count(*)::int) from information_schema.tables where table_name = 'purchases'": 2,
+        "select setting from pg_settings where name = 'transaction_read_only'": "on",
+    }
+    owner = hx.Database(engine_for(postgres.url(shop, driver=driver)))
+    assert {sql: owner.query(sql).iloc[0, 0] for sql in cases} == cases
+    postgres.execute(f"create role reader_{shop} login password '{PASSWORD}' in role pg_read_all_data")
+    reader = hx.Database(engine_for(postgres.url(shop, f"reader_{shop}", driver)))
+    assert ">2<" in reader.query("select query_to_xml('select count(*) from purchases', true, true, '')").iloc[0, 0]
 
 
 @pytest.mark.parametrize("driver", DRIVERS)
