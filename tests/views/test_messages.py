@@ -45,7 +45,8 @@ def test_all_pages_and_panes_are_sent_as_declared_and_every_declared_part_is_sen
     of_widgets = {"study_cell", "waves", "result_id", "change_svg", "conversation", "trial", "finding", "question_cell"}
     of_files = {"file_page", "file_history", "file_waves"}  # see test_file_screens.py
     of_queues = {"health"}  # see test_health_page.py
-    assert set(screen.parts) == set(get_type_hints(ShownParts)) - of_widgets - of_files - of_queues
+    of_servers = {"sign_out", "is_signed_out"}  # only a dashboard has sessions
+    assert set(screen.parts) == set(get_type_hints(ShownParts)) - of_widgets - of_files - of_queues - of_servers
 
 
 @pytest.mark.parametrize(
