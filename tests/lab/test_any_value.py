@@ -374,6 +374,8 @@ def messages(lab, run, proposal):
         reported,
         ms.AskRoom(now, terms.id, reported),
         ms.ChargeStudy(now, terms.id, Fraction(1), Fraction(1, 2)),
+        ms.HideResults(now, "dana", ("nobody",)),
+        ms.LoginGiven(now, "postgresql://reader@127.0.0.1/shop"),
         ms.Slept(now, 1.0),
         ms.Tick(now),
         ms.Dispatch(now),

@@ -87,8 +87,9 @@ def is_below(path: str, folder: str) -> bool:
 class Disk:
     """The files of this machine, without those of the lab itself. Use one for one attempt or comparison."""
 
-    def __init__(self, site: LabLocation, most_bytes: int = MOST_BYTES) -> None:
-        self._site, self._own, self._bytes_left = site, frozenset(site.own), most_bytes
+    def __init__(self, site: LabLocation, most_bytes: int | None = None) -> None:
+        self._site, self._own = site, frozenset(site.own)
+        self._bytes_left = MOST_BYTES if most_bytes is None else most_bytes
 
     def stamp(self, path: str, kind: StampKind, *, name: str) -> Stamp:
         """The stamp of an absolute path as it is now, under another `name`."""
