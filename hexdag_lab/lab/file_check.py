@@ -18,7 +18,7 @@ from hexdag_lab.core.runs.files import FileMarks, Files, LabLocation
 from hexdag_lab.core.runs.pinned import changed_variable
 from hexdag_lab.core.runs.run import NodeRecord, NodeState
 from hexdag_lab.runtime.publish.feed import Feed, with_marks
-from hexdag_lab.worker.files.stamps import Disk
+from hexdag_lab.worker.files.stamps import Disk, working_directory
 
 from . import source_check
 from .connection.connection import Connection
@@ -63,7 +63,7 @@ def compare_files(feed: Feed, site: LabLocation, node: str | None = None) -> Fil
         marks = [mark for mark in feed.file_marks if mark[0] not in names]
     for name, rec in records.items():
         assert rec.files is not None
-        why = disk.change(rec.files)
+        why = _change_here(rec.files, disk) if _is_followed_here(state) else disk.change(rec.files)
         if why == "" and rec.files.variables:
             why = _changed_variable(state, rec.files)
         if why is not None and why != rec.changed_file:
@@ -77,9 +77,20 @@ def _is_watched(record: NodeRecord) -> bool:
     return files is not None and bool(files.stamps or files.variables) and record.state is NodeState.SUCCEEDED
 
 
+def _change_here(files: Files, disk: Disk) -> str | None:
+    """After `%cd`, a relative path that this notebook gives to a task may name other files."""
+    if any(stamp.kind == "given" for stamp in files.stamps):
+        return disk.change_for_reuse(files, working_directory())
+    return disk.change(files)
+
+
+def _is_followed_here(state: RunState) -> bool:
+    return any(follower.run_id == state.run for follower in followers)
+
+
 def _changed_variable(state: RunState, files: Files) -> str | None:
     """Only the notebook that a run follows has its environment. Any other process leaves that one's mark alone."""
-    if any(follower.run_id == state.run for follower in followers):
+    if _is_followed_here(state):
         return changed_variable(files.variables, os.environ)
     return None if any(version.from_cells for version in state.versions) else ""
 
@@ -88,5 +99,5 @@ def changed_file(connection: Connection, record: NodeRecord) -> str:
     """Return how the files or variables of a result differ in this notebook, as in "data/a.csv changed"."""
     if record.files is None:
         return record.changed_file
-    why = changed_variable(record.files.variables, os.environ) or Disk(connection.site).change(record.files)
+    why = changed_variable(record.files.variables, os.environ) or _change_here(record.files, Disk(connection.site))
     return record.changed_file if why is None else why

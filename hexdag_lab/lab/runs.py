@@ -53,7 +53,7 @@ from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.journal.run_list import check_not_being_deleted, deletions
 from hexdag_lab.runtime.publish.run_view import has_preview_function
 
-from . import file_check
+from . import file_check, source_change
 from .agents.invitation import seat_guests, share_catalog
 from .agents.replaced import warn_of_old_attempts
 from .agents.seats import seats_of
@@ -230,7 +230,7 @@ def fork(connection: Connection, state: RunState, run_id: str | None) -> str:
 
 
 def change_of_inputs(connection: Connection, state: RunState, inputs: Mapping[str, Any]) -> Changeset:
-    """Return the change that gives some inputs of a run other values. It leaves out those that have them already."""
+    """Return the change that gives some inputs of a run other values. It leaves out those with the same data."""
     if not isinstance(inputs, Mapping):
         raise TypeError(f"inputs must be values by name, as in inputs={{'sales': april}}, not {type(inputs).__name__}")
     values = {composed(str(name)): value for name, value in inputs.items()}
@@ -241,7 +241,15 @@ def change_of_inputs(connection: Connection, state: RunState, inputs: Mapping[st
     new_inputs: dict[str, ValueRef] = {}
     for name in sorted(values, key=lambda name: "." in name):  # "drop.sales" wins over "sales"
         new_inputs |= dict.fromkeys(keys_by_name[name], connection.shipping.keep_input(values[name]))
-    return replace(Changeset.on(state.dag), inputs=differing(state.inputs, {**state.inputs, **new_inputs}))
+    changed = differing(state.inputs, {**state.inputs, **new_inputs})
+    renewed = {key: ref for key, ref in new_inputs.items() if ref.servers or _has_new_files(connection, state, key)}
+    return replace(Changeset.on(state.dag), inputs=FrozenDict({**changed, **renewed}))
+
+
+def _has_new_files(connection: Connection, state: RunState, key: str) -> bool:
+    """Whether files have changed that a node with this input has read. The same path then stands for other data."""
+    records = (state.nodes[name] for name in source_change.readers_of(state, [key]) if name in state.nodes)
+    return any(file_check.changed_file(connection, record) for record in records)
 
 
 def _input_keys(state: RunState) -> dict[str, list[str]]:

@@ -191,6 +191,14 @@ def test_a_server_that_is_down_costs_no_call_of_a_model(lab, serve):
     assert (model.asked, PASSWORD in f"{raised.value} {failed.value}") == ([], False)
 
 
+def test_a_fork_that_is_given_the_same_server_has_its_new_rows(lab, serve, postgres, shop):
+    engine = engine_for(postgres.url(shop))
+    run, model = ask(lab, serve, engine)
+    run.wait(PATIENCE)
+    postgres.execute(MORE, shop)
+    assert (run.fork(inputs={"shop": engine}).wait(PATIENCE)["answer"], len(model.asked)) == (43, 2)
+
+
 def connect_cell(postgres, shop, driver="psycopg"):
     url = postgres.url(shop, driver=driver)
     return f"import sqlalchemy\nshop = sqlalchemy.create_engine({url!r}, poolclass=sqlalchemy.NullPool)"

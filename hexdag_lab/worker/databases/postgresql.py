@@ -40,7 +40,7 @@ select current_setting('server_version_num')::int < 160000 and (exists(select fr
 """
 _RESETS = re.compile(
     r"""\bset_config"?\s*(?=[(/-])(?!\(\s*'(?!transaction_read_only)[\w.]+'\s*,)  # unless it names another setting
-    | \b(re)?set\s+(local\s+|session\s+)?"?transaction_read_only | \bupdate\b(?=.*\bpg_settings\b)
+    | \b(re)?set\s+(local\s+|session\s+)?"?transaction_read_only | \A(?=.*\bupdate\b).*?\bpg_settings\b
     | \b(query_to_xml(schema|_and_xmlschema)?|ts_stat|ts_rewrite|crosstab\d?|connectby|xpath_table)\b  # runs a text
     | \bu&"  # a name with escapes""",
     re.IGNORECASE | re.DOTALL | re.VERBOSE,
@@ -103,7 +103,9 @@ def _refuse_resets(sql: str, rows_of: Callable[..., Sequence[Any]]) -> None:
     seen_names: set[str] = set()
     while sql:
         if reset := _RESETS.search(sql):
-            problem = f"the query uses `{reset[0].strip()}`, which could end the read-only mode before PostgreSQL 16"
+            problem = (
+                f"the query uses `{reset[0].split()[-1]}`, which could end the read-only mode before PostgreSQL 16"
+            )
             raise QueryFailed(f"{problem}; write it without that, or connect with an account that may only read")
         names = set(re.findall("[a-z0-9_]+", sql.lower())) - seen_names
         seen_names |= names

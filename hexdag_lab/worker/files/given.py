@@ -56,7 +56,9 @@ def _obstacle(path: str, own: Sequence[str], place: str) -> tuple[str, str] | No
     top, real = os.path.abspath(path), os.path.realpath(path)
     if not os.path.exists(top):
         start = "" if os.path.isabs(path) else f" in {os.getcwd()}"
-        fix = "call its .expanduser()" if path.startswith("~") else "correct the path, or put the data there"
+        fix = "correct the path, or put the data there. To give only a name, as of an output folder, pass str(path)"
+        if path.startswith("~"):
+            fix = "call its .expanduser()"
         return f"which does not exist{start}{place}", fix
     if Path.home().resolve().is_relative_to(real):
         return "which would open the whole home folder", "name the folder that has the data"

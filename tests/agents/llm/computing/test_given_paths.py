@@ -221,6 +221,7 @@ def test_a_path_that_a_node_returns_opens_nothing_and_one_that_a_planner_names_d
     ("path", "words"),
     [
         ("missing", "does not exist"),
+        ("output", r"pass str\(path\)"),
         ("~/exports", "expanduser"),
         (str(Path.home()), "home folder"),
         ("/", "home folder"),
@@ -287,6 +288,28 @@ def test_a_cell_runs_its_code_on_a_new_file_without_a_model_and_so_does_the_take
 
     notebook.cell(take_answer(notebook.get("lab.live().state"), "answer", [], {}).cell, "question")
     assert notebook.get("answer") == 16
+
+
+def test_a_cell_follows_its_relative_path_to_another_working_directory(notebook, serve):  # noqa: F811
+    Path("april/exports").mkdir(parents=True)
+    Path("april/exports/sales.csv").write_text("units\n40\n")
+    notebook.cell("%load_ext hexdag_lab\nimport os, pathlib\nlab = hx.Lab(pool='inline')")
+    add_analyst(notebook.get("lab"), serve, python(UNITS), "Six.")
+    for folder, units in ((".", 6), ("april", 40), ("..", 6)):
+        notebook.cell(f"os.chdir({folder!r})\nexports = pathlib.Path('exports')")
+        notebook.cell(ASK, "question")
+        assert notebook.get(f"answer.result({PATIENCE})") == units
+
+
+def test_a_fork_that_is_given_the_same_path_has_its_new_files(lab, serve):
+    analyst = add_analyst(lab, serve, python(UNITS), "Six.")
+    inputs = {"exports": Path("exports")}
+    run = lab.start(goal="How many units?", inputs=inputs)
+    run.wait(PATIENCE)
+    with pytest.warns(UserWarning, match="already has the same value"):
+        run.fork(inputs=inputs)
+    Path("exports/sales April.csv").write_text("units\n10\n")
+    assert (run.fork(inputs=inputs).wait(PATIENCE)["answer"], len(analyst.asked)) == (16, 2)
 
 
 def test_a_text_opens_nothing_and_its_question_is_asked_again_once_the_file_is_allowed(notebook, serve):  # noqa: F811
