@@ -24,6 +24,7 @@ class KnownAssumption(NamedTuple):
     options: tuple[str, ...]
     decided: str | None = None  #: the run's decision for all answers
     own: str | None = None  #: the option that the task's node was given for itself
+    unoffered: str | None = None  #: an option that its line in the rules has, and no answer lists so far
 
 
 def assumptions_of(answer: CodeAnswer | None, node: str) -> dict[str, WrittenAssumption]:
@@ -45,7 +46,7 @@ def options_in_force(source: str, node: str, known: Iterable[KnownAssumption]) -
     """Return the options that people have chosen for the assumptions of a text, as far as it lists them."""
     options = {}
     for written, each in _shared(source, node, known):
-        if listed := [option for option in (each.own, each.decided) if option in written.options]:
+        if listed := [option for option in (each.own, each.unoffered, each.decided) if option in written.options]:
             options[each.name] = str(listed[0])
     return options
 
@@ -59,6 +60,7 @@ def following(answer: CodeAnswer, node: str, known: Iterable[KnownAssumption]) -
     """Return a new answer with the options that people have chosen, and with the record of that."""
     shared = _shared(answer.source, node, known)
     decided = {each.name: each.decided for _, each in shared if each.decided is not None}
+    decided |= {each.name: str(each.unoffered) for written, each in shared if each.unoffered in written.options}
     own = {each.name for written, each in shared if each.own in written.options}
     options = options_in_force(answer.source, node, [each for _, each in shared])
     return replace(answer_with(answer, node, options), decided=FrozenDict(decided), own=tuple(sorted(own)))

@@ -9,7 +9,6 @@ from itertools import chain, takewhile
 from hexdag_lab.core.base.canon import canonical
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.wording import listed
-from hexdag_lab.core.dag import deciding
 from hexdag_lab.core.dag.answer import NO_FENCE, CodeAnswer, InputMark
 from hexdag_lab.core.dag.asked import DOTS
 from hexdag_lab.core.dag.code.display import exported_answers
@@ -22,9 +21,10 @@ from hexdag_lab.core.runs.inputs import names_no_input, servers_of, shared_input
 from hexdag_lab.core.runs.run import NodeRecord, NodeState
 from hexdag_lab.core.runs.sandbox import Sandbox
 
+from . import assumptions
 from .memos import may_review_memo
 from .proposals import answer_reviews, vote_checks
-from .state import RunState, Version
+from .state import RunState
 from .volatile import asked_at
 
 
@@ -46,10 +46,10 @@ def standing_answer(state: RunState, name: str) -> CodeAnswer | None:
 def fitting_answer(state: RunState, name: str) -> CodeAnswer | None:
     """Return a node's answer, with or without code, if it is for the present question and notes."""
     entry = state.dag.entries[name]
-    return entry.spec.answer if _has_fitting_answer(entry, state.nodes[name]) else None
+    return entry.spec.answer if has_fitting_answer(entry, state.nodes[name]) else None
 
 
-def _has_fitting_answer(entry: Entry, record: NodeRecord) -> bool:
+def has_fitting_answer(entry: Entry, record: NodeRecord) -> bool:
     answer = entry.spec.answer
     return answer is not None and answer.is_for(question_digest(entry), record.notes.texts)
 
@@ -238,6 +238,7 @@ def computation_of(state: RunState, name: str) -> Computation | None:
     decided = (state.proposals.get(id_) for id_ in state.nodes[name].decisions or ())
     answers = [proposal for proposal in decided if proposal is not None and proposal.is_answer]
     is_answered = standing_answer(state, name) is not None
+    may_ask_agent = not is_answered or name in state.rulebook.checks
     return Computation(
         question=question_digest(entry),
         answer=spec.answer,
@@ -255,51 +256,8 @@ def computation_of(state: RunState, name: str) -> Computation | None:
         tries_copy=is_untried_copy(state, name) and fitting_answer(state, name) is not None,
         given=opened_inputs(state, name),
         has_server=bool(servers_of(state.dag, name, state.inputs)),
-        # A task that has waited for a vote replays its conversation, and needs the same prompt for that.
-        assumptions=() if is_answered else known_assumptions(state, name, state.nodes[name].sees),
+        assumptions=assumptions.known_to_task(state, name) if may_ask_agent else (),
     )
-
-
-def known_assumptions(state: RunState, node: str, version: int = 0) -> tuple[deciding.KnownAssumption, ...]:
-    """Return the assumptions of a run's answers in a version, or now, with their decisions and a node's own options."""
-    versions = state.versions[: version or None]
-    known = _assumptions_in(state, versions[-1])
-    # A decision outlasts the last answer that has its assumption.
-    proposals = (state.proposals.get(each.proposal or "") for each in versions)
-    choices = (proposal.changeset.intent.choice for proposal in proposals if proposal is not None)
-    for key in {(choice.name, choice.question) for choice in choices if choice and not choice.only} - known.keys():
-        earlier = (_assumptions_in(state, each).get(key) for each in reversed(versions))
-        if (latest := next(filter(None, earlier), None)) is not None and latest.decided is not None:
-            known[key] = latest
-    spec = versions[-1].dag.nodes.get(node)
-    if spec is not None and spec.answer is not None:
-        for name, written in deciding.assumptions_of(spec.answer, node).items():
-            if name in spec.answer.own:
-                known[name, written.question] = known[name, written.question]._replace(own=written.option)
-    return tuple(known[key] for key in sorted(known))
-
-
-def _assumptions_in(state: RunState, version: Version) -> dict[tuple[str, str], deciding.KnownAssumption]:
-    """Return the assumptions of a version's answers, by name and question."""
-    records = state.nodes if version.number == state.version else version.nodes
-    holders: dict[tuple[str, str], list[tuple[Entry, deciding.KnownAssumption]]] = {}
-    for node, entry in sorted(version.dag.entries.items()):
-        if (answer := entry.spec.answer) is None:
-            continue
-        for name, written in deciding.assumptions_of(answer, node).items():
-            known = deciding.KnownAssumption(name, written.question, written.options, answer.decided.get(name))
-            holders.setdefault((name, written.question), []).append((entry, known))
-
-    def authority(holder: tuple[Entry, deciding.KnownAssumption]) -> tuple[bool, bool, bool]:
-        entry, known = holder
-        is_up_to_date = _has_fitting_answer(entry, records[entry.spec.name])  # otherwise it may have missed a decision
-        return is_up_to_date, known.decided is not None, known.decided in known.options
-
-    def one_of(group: list[tuple[Entry, deciding.KnownAssumption]]) -> deciding.KnownAssumption:
-        is_unanimous = len({known for _, known in group}) == 1  # as is usual, and quicker to tell
-        return group[0][1] if is_unanimous else max(group, key=authority)[1]
-
-    return {key: one_of(group) for key, group in holders.items()}
 
 
 def _sent_back(state: RunState, name: str) -> tuple[SentBack, ...]:

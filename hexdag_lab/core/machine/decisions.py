@@ -22,7 +22,8 @@ from hexdag_lab.core.dag.deciding import KnownAssumption, answer_with, assumptio
 from hexdag_lab.core.dag.intent import OptionChoice
 from hexdag_lab.core.proposals.proposal import Proposal
 
-from .answers import fitting_answer, known_assumptions
+from .answers import fitting_answer
+from .assumptions import known_assumptions
 from .state import RunState
 
 MAX_NAMED = 3  #: answers in a title or an error

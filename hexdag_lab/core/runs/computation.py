@@ -7,8 +7,8 @@ from typing import NamedTuple, TypedDict
 
 from hexdag_lab.core.base.canon import canonical
 from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.dag import deciding
 from hexdag_lab.core.dag.answer import CodeAnswer, InputMark
-from hexdag_lab.core.dag.deciding import KnownAssumption
 
 from .files import Files
 from .sandbox import Sandbox
@@ -68,7 +68,8 @@ class Computation(NamedTuple):
     tries_copy: bool = False  #: `answer` is from another notebook, and the agent is asked only if its code fails
     given: tuple[str, ...] = ()  #: the inputs whose paths and databases the code may open
     has_server: bool = False  #: one of its inputs is a database on a server, whose changes nobody sees
-    assumptions: tuple[KnownAssumption, ...] = ()  #: those that the run had when the task began, with their decisions
+    #: those that the run had when the task began, with their decisions
+    assumptions: tuple[deciding.KnownAssumption, ...] = ()
 
 
 class AnswerAbove(NamedTuple):

@@ -19,9 +19,9 @@ from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.conflict import Conflict
 from hexdag_lab.core.dag.structure.levels import reached
+from hexdag_lab.core.machine import decisions
 from hexdag_lab.core.machine import effects as ef
 from hexdag_lab.core.machine import events as ev
-from hexdag_lab.core.machine.decisions import with_decisions
 from hexdag_lab.core.machine.execution.holds import held_for_changes
 from hexdag_lab.core.machine.execution.readiness import current_wave
 from hexdag_lab.core.machine.questions.questions import resume
@@ -228,7 +228,8 @@ def apply_change(step: Step, id_: str, by: str) -> None:
     final_change = with_late_nodes(step.state, rebased, proposal) if rebased.reloads else rebased
     if isinstance(final_change, Conflict):
         return end_in_conflict(step, proposal, final_change, by)
-    final_change = with_decisions(step.state, proposal, final_change)
+    if any(seat.computes for seat in step.state.seats.values()):
+        final_change = decisions.with_decisions(step.state, proposal, final_change)
     # `_needed_new_vote` asks for a new vote if the final change differs from the proposal's. So make the two equal.
     if are_ballots_valid:
         proposal = replace(proposal, changeset=final_change)

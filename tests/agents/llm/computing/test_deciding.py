@@ -1,5 +1,6 @@
 """A decision on an assumption is an ordinary version, which all answers follow without a model."""
 
+import warnings
 from contextlib import suppress
 
 import pytest
@@ -7,11 +8,13 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.core.machine.proposals.answer_reviews import approvers_of
 from hexdag_lab.lab.admin.storage_admin import audit
+from hexdag_lab.lab.lab import connection_of
+from hexdag_lab.lab.rules import read_rules
 from hexdag_lab.testing.endpoint import ScriptedEndpoint
 from tests.lab.notebook.asking_kit import PATIENCE, Gate
 from tests.runtime.kit import until
 
-from .assuming import assume
+from .assuming import REFUNDS, assume
 from .kit import APPROVE, COMPUTES
 
 pytestmark = [*COMPUTES, pytest.mark.slow]
@@ -32,8 +35,9 @@ class Team:
 
 
 @pytest.fixture
-def lab_options(tmp_path):
-    return {"store": f"sqlite:///{tmp_path}/lab.db"}
+def lab_options(request, tmp_path):
+    has_rules = getattr(request, "param", False)
+    return {"store": f"sqlite:///{tmp_path}/lab.db", "rules": tmp_path / "HEXDAG.md" if has_rules else None}
 
 
 @pytest.fixture
@@ -218,3 +222,19 @@ def test_an_earlier_answer_that_comes_back_has_the_decision(team):
     assert team.analyst.reached.wait(PATIENCE)
     assert run.decide("refunds", "ignored").wait(PATIENCE) == "APPLIED"
     assert after(run, run.remove_notes("b")) == {"a": 11, "b": 21}
+
+
+@pytest.mark.parametrize("lab_options", [True], indirect=True)
+@pytest.mark.parametrize(("option", "result"), [("subtracted", 20), ("halved", 21), ("halfed", 21)])
+def test_a_line_gives_its_option_to_a_new_answer_that_lists_it(team, lab_options, option, result):
+    rules = lab_options["rules"]
+    rules.write_text(f'- {REFUNDS} `refunds = "ignored"`\n')
+    run = team.start(a=10)
+    assert run.wait(PATIENCE) == {"a": 11}
+    assert run.explanation("a") == "That is all."
+    rules.write_text(f'- {REFUNDS} `refunds = "{option}"`\n')
+    with warnings.catch_warnings(action="ignore"):  # of an option that no answer offers
+        read_rules(connection_of(team.lab), run.id)
+    task = hx.task("analyst", "Take <20 of 'subtracted', 'ignored', 'halved'>", name="b")
+    assert after(run, run.propose(hx.Changeset.on(run.dag).add_node(task)))["b"] == result
+    assert run.dag.nodes["b"].answer.decided == {"refunds": option.replace("halfed", "ignored")}
