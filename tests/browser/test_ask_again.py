@@ -45,5 +45,5 @@ def test_the_cell_gets_the_review_after_a_click(open_notebook):
             page.locator(".jp-Cell .cm-content").nth(number).click()
             page.keyboard.press("Shift+Enter")
         page.get_by_role("button", name="Ask again").click(timeout=180_000)
-        expect(page.get_by_text("approved by reviewer")).to_be_visible(timeout=60_000)
+        expect(page.get_by_text("read by reviewer")).to_be_visible(timeout=60_000)
         assert len(models.analyst.asked) == 2

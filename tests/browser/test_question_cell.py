@@ -80,7 +80,7 @@ def test_a_note_is_typed_while_the_answer_arrives_and_the_file_keeps_the_latest(
 
     def is_saved():
         page.keyboard.press("Control+s")
-        return all(part in (tmp_path / "live.ipynb").read_text() for part in ("With the bonus.", "approved by"))
+        return all(part in (tmp_path / "live.ipynb").read_text() for part in ("With the bonus.", "read by"))
 
     until(is_saved)
     saved = json.loads((tmp_path / "live.ipynb").read_text())

@@ -84,7 +84,7 @@ def test_the_cell_has_the_latest_try_then_the_proposal_and_then_the_answer(page,
     assert (proposed["words"], proposed["step"], page.page("decisions")) == (WORDS, None, [])
     models.may_vote.set()
     assert "reviewer" in page.question(state="done")["byline"]
-    page.until(lambda: "approved by" in page.picture["text/html"])
+    page.until(lambda: "read by" in page.picture["text/html"])
     for kind in ("text/plain", "text/html"):
         assert all(part in page.picture[kind] for part in (WORDS, "345", "def total(sales):"))
 
@@ -176,7 +176,7 @@ def test_an_answer_that_only_the_owner_may_see_has_its_card(page, models):
 def test_the_answer_stays_if_the_lab_is_closed_at_once(page, models):
     for cell in (models.first_cell(), DATA, ASK_TOTAL, "total.result()\nlab.close()"):
         page.run(cell)
-    page.until(lambda: all(part in page.picture["text/html"] for part in ("approved by", "345")))
+    page.until(lambda: all(part in page.picture["text/html"] for part in ("read by", "345")))
     page.question(state="done")
 
 
@@ -186,7 +186,7 @@ def test_the_answer_arrives_with_colabs_pins(tmp_path, models):
         for cell in (models.first_cell(), DATA, ASK_TOTAL):
             page.run(cell)
         page.question(state="done", words=WORDS)
-        page.until(lambda: "approved by" in page.picture["text/html"])
+        page.until(lambda: "read by" in page.picture["text/html"])
 
 
 def test_an_executed_notebook_has_the_answer_of_its_last_cell_and_nbval_agrees(tmp_path, models):

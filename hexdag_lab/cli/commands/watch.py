@@ -344,7 +344,8 @@ def _result(options: argparse.Namespace) -> None:
     from hexdag_lab.core.machine.explain.outdated import outdated
     from hexdag_lab.runtime.publish.answer_outputs import output_of_node
     from hexdag_lab.runtime.publish.run_view import reader_of
-    from hexdag_lab.views.render.terminal_answers import answer_parts, print_code, result_parts
+    from hexdag_lab.views.model.finding import finding_of
+    from hexdag_lab.views.render.terminal_answers import answer_parts, evidence_parts, print_code, result_parts
 
     with watched(options.store) as lab:
         view, console = lab.open_run(options.run).view, screen()
@@ -357,6 +358,8 @@ def _result(options: argparse.Namespace) -> None:
             print_code(console, answer.code)  # first, since a terminal keeps the last lines in sight
             output = output_of_node(view.state, options.node, reader_of(view))
             parts = list(answer_parts(view.id, answer, result, output))
+        if view.dag.nodes[options.node].agent and view.state.queue is None:
+            parts += evidence_parts(finding_of(view, options.node))
         for part in parts:
             console.print(part)
         if node.state != "SUCCEEDED":

@@ -46,7 +46,7 @@ def before_note(view: RunView, node: str) -> BeforeNote | None:
 
 def add_earlier_answer(finding: NodeFinding, earlier: NodeFinding, headline: str) -> None:
     """Put what a node had found into its present finding, without buttons, and without claims about the present."""
-    earlier.update({"notes": [], "takes_notes": False, "is_checked": False, "cost": ""})
+    earlier.update({"notes": [], "takes_notes": False, "is_checked": False, "cost": "", "assumptions": None})
     earlier["byline"] = [piece.replace(ON_PRESENT_DATA, "") for piece in earlier["byline"]]
     if stale_words := earlier["stale_words"]:
         stale_words["note"] = ""

@@ -38,6 +38,7 @@ from hexdag_lab.core.votes.agent import Role
 
 from . import card_model, tally, tool_calls, wording
 from .answer_card import answer_facts
+from .assumption_box import has_moves
 from .change_summary import is_drawn_whole, summary, with_values
 from .due_votes import awaited, is_due
 from .evidence import evidence_data, fix_data, terms_data
@@ -127,6 +128,7 @@ def decision(
         "version": proposal.version,
         "runs": sorted(proposal.effect.verbs()) if open_ and proposal.effect else [],
         "tried": proposal.id in state.trials,
+        "has_moves": has_moves(state, proposal),
         "editable": is_editable and proposal.changes_graph,
         "is_of_queue": state.queue is not None and proposal.call is None,
         "test": outline.test,

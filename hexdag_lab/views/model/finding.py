@@ -12,24 +12,29 @@ from collections.abc import Sequence
 from hexdag_lab.core.base.safe_text import clean, safe, safe_line
 from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.wording import listed, spell_cost
-from hexdag_lab.core.dag.answer import NEW_WORDS, OFFERED_NOTES, REPAIR, steer_call
+from hexdag_lab.core.base.written_numbers import NOT_IN_RESULT
+from hexdag_lab.core.dag.answer import NEW_WORDS, OFFERED_NOTES, REPAIR, CodeAnswer, steer_call
 from hexdag_lab.core.dag.code.display.exported_answers import question_of
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.notes import NodeNote
 from hexdag_lab.core.dag.tasks import task_of
+from hexdag_lab.core.machine import rules
 from hexdag_lab.core.machine.answers import computes, has_other_figures, standing_answer
 from hexdag_lab.core.machine.explain import answers as answer_words
 from hexdag_lab.core.machine.explain.outdated import why_outdated
 from hexdag_lab.core.machine.hiding import may_quote_hidden
 from hexdag_lab.core.machine.notes.older import dated_notes
 from hexdag_lab.core.machine.proposals import answer_reviews
+from hexdag_lab.core.machine.proposals.vote_checks import VoteCheck, checks_of, has_checked
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.steps.record import StepEntry
+from hexdag_lab.core.machine.trials.checks import checkers_of
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.runs.computation import TRY_NAMES
 from hexdag_lab.core.runs.plan import why_no_note
 from hexdag_lab.core.runs.run import NodeRecord, NodeState, Tried
-from hexdag_lab.core.votes.ballot import Choice
+from hexdag_lab.core.votes.ballot import Ballot, Choice
+from hexdag_lab.lab.unsupported import unsupported_numbers
 from hexdag_lab.runtime.publish import run_view
 from hexdag_lab.runtime.publish.answer_outputs import output_of_node, proposed_output
 from hexdag_lab.runtime.publish.run_view import RunView
@@ -37,7 +42,9 @@ from hexdag_lab.serialization.preview import parts_of
 
 from .answer_card import answer_facts
 from .answer_output import WARNS, warning_remarks, with_figures
+from .assumption_box import box_of_node, box_of_proposal
 from .before_note import HAS_EARLIER_ANSWER, ON_PRESENT_DATA, add_earlier_answer, before_note
+from .conversation_data import ShownStep
 from .finding_data import (
     AnswerRevision,
     FindingLine,
@@ -61,6 +68,9 @@ NO_RESULT = "An input has changed since, so its code runs only after a yes."
 AFTER_FAILED_VOTE = "Mend that agent, and then send a note such as “Answer again” to get its review."
 HAS_ACTED = "has acted earlier"  #: the mark of a node that did not run this time
 UNSEEN = "nobody has reviewed this result"
+NO_PICTURES = "could not see the pictures"
+BEFORE_RULES = "written before the rules changed"
+MAX_QUOTED = 5  #: numbers in a sentence
 
 _STATES: dict[NodeState, FindingPhase] = {
     NodeState.RUNNING: "working",
@@ -149,6 +159,7 @@ def _present_finding(view: RunView, node: str) -> NodeFinding:
         finding["remarks"] = [text for text in answer.remarks if text != answer_words.HIDDEN_WORDS]
         finding["words"] = "" if finding["is_hidden"] else answer.words
     approved = answer_reviews.approved_answer(state, node) if spec.answer else None
+    _add_doubts(finding, view, has_old_words=bool(answer and answer.stale))
     if rec.state is NodeState.FAILED:
         finding["error"] = _error(state, node)
         finding["repair"] = REPAIR if standing_answer(state, node) and finding["takes_notes"] else ""
@@ -169,6 +180,7 @@ def _present_finding(view: RunView, node: str) -> NodeFinding:
         if rec.set_by or (answer is not None and answer.stale and _has_run_again(view, node)):
             for review in finding["reviews"]:
                 review["verdict"] += ", before this result"
+        finding["cautions"] += _describe_missed_pictures(approved)
         finding["remarks"] += _failed_votes(state, approved, is_hidden=finding["is_hidden"])
         if not finding["is_hidden"]:  # code is often sent back because it has values written into it
             finding["revision"] = _revision(view, approved)
@@ -202,6 +214,11 @@ def proposed_finding(view: RunView, proposal: str) -> NodeFinding:
     if (alert := answer_words.answer_alert(state, record)) is not None:
         finding["remarks"] = [alert["headline"], *alert["details"]]
     finding["remarks"] += warning_remarks(proposed_output(state, record, run_view.reader_of(view)))
+    code_answer = answer_reviews.answer_in(record)
+    finding["assumptions"] = box_of_proposal(code_answer, answer.node)
+    finding["cautions"] += _describe_dropped(code_answer)
+    if not answer.is_hidden:
+        _mark_numbers(finding, code_answer.unsupported or ())
     result = [] if answer.is_hidden else _tried_result(view, record)
     earlier = _answer_before(state, record)
     if earlier is not None and result and (earlier_result := _tried_result(view, earlier)):
@@ -213,6 +230,42 @@ def proposed_finding(view: RunView, proposal: str) -> NodeFinding:
     outcome = f" · {record.state.value.lower()}" if record.terminal else " · not approved yet"
     finding["byline"] = ["Proposed by ", finding["agent"], outcome]
     return finding
+
+
+def _add_doubts(finding: NodeFinding, view: RunView, *, has_old_words: bool) -> None:
+    """Add what an agent's result assumes, and where it may differ from the decisions, the rules or its words."""
+    node = finding["node"]
+    rec, spec = view.state.nodes[node], view.dag.nodes[node]
+    # A failed answer keeps its box, since another option may mend it.
+    if not spec.agent or rec.set_by or rec.state not in (NodeState.SUCCEEDED, NodeState.FAILED):
+        return
+    finding["assumptions"] = box_of_node(view, node, is_hidden=finding["is_hidden"])
+    if spec.answer is not None:
+        finding["cautions"] += [*_describe_dropped(spec.answer), *_describe_rule_changes(view.state, spec)]
+    if not finding["is_hidden"] and not has_old_words:
+        _mark_numbers(finding, unsupported_numbers(view, node))
+
+
+def _mark_numbers(finding: NodeFinding, numbers: Sequence[str]) -> None:
+    finding["unsupported"] = list(map(safe_line, numbers))
+    if quoted := [f"“{number}”" for number in finding["unsupported"]]:
+        verb = "is" if len(quoted) == 1 else "are"
+        finding["cautions"].append(f"{listed(quoted, most=MAX_QUOTED)} {verb} {NOT_IN_RESULT}.")
+
+
+def _describe_dropped(answer: CodeAnswer) -> list[str]:
+    return [
+        f"It has dropped the decided assumption {safe_line(name)}, so it may not follow that decision."
+        for name in answer.dropped
+    ]
+
+
+def _describe_rule_changes(state: RunState, spec: NodeSpec) -> list[str]:
+    if not rules.rule_changes(state, spec.name):
+        return []
+    if rules.is_being_checked(state, spec.name):
+        return [f"It was {BEFORE_RULES}. {spec.agent} is checking it."]
+    return [f"It was {BEFORE_RULES}. To have {spec.agent} check it, run its cell again, or use fresh=True."]
 
 
 def _without_markup(markdown: str) -> str:
@@ -248,11 +301,14 @@ def _bare_finding(view: RunView, spec: NodeSpec, line: FindingLine) -> NodeFindi
         "question": safe(question_of(spec)) if spec.agent else "",
         "notes": _notes(state, spec.name, state.version) if spec.agent else [],
         "words": "",
+        "unsupported": [],
         "result": [],
+        "assumptions": None,
         "code": "",
         "byline": [],
         "is_checked": False,
         "remarks": [],
+        "cautions": [],
         "reviews": [],
         "sent_back": 0,
         "revision": None,
@@ -267,6 +323,7 @@ def _bare_finding(view: RunView, spec: NodeSpec, line: FindingLine) -> NodeFindi
         "error": "",
         "repair": "",
         "takes_notes": is_open and bool(spec.agent) and why_no_note(spec.name, rec, spec.agent) is None,
+        "rules_file": rules.rules_file(state) if rules.writes_rules(state) else "",
         "is_hidden": False,
     }
 
@@ -316,6 +373,8 @@ def _mark(state: RunState, node: str, answer: answer_words.ShownAnswer | None) -
         return "stale"
     if answer is None:
         return ""
+    if rules.rule_changes(state, node):
+        return BEFORE_RULES
     if answer.stale:
         return f"words for {answer.stale}"
     marks = {answer_words.NOT_COMPUTED: "not computed", answer_words.NOT_REVIEWED: "not reviewed"}
@@ -450,11 +509,44 @@ def reviews_of(view: RunView, proposal: Proposal, *, is_numbered: bool = True) -
         FindingReview(
             voter=ballot.voter,
             verdict=f"approved {answer}" if ballot.choice is Choice.APPROVE else objection,
+            basis=_basis(view.state, proposal, ballot),
             reason="" if hides_reasons else safe(masked_words(ballot.reason)),
             is_yes=ballot.choice is Choice.APPROVE,
+            checks=[] if hides_reasons else _checks(view.state, proposal, ballot.voter, answer),
         )
         for ballot in (*review.objections, *ballots)
     ]
+
+
+def _basis(state: RunState, proposal: Proposal, ballot: Ballot) -> str:
+    """The words "checked on the data" are left to the byline, which knows whether the result is still that one."""
+    facts = {"ran code on it": has_checked(state, proposal, ballot), NO_PICTURES: ballot.missed_pictures}
+    return ", but ".join(fact for fact, is_true in facts.items() if is_true)
+
+
+def _checks(state: RunState, proposal: Proposal, voter: str, answer: str) -> list[ShownStep]:
+    checks = enumerate(checks_of(state, proposal, voter), 1)
+    return [_shown_check(check, f"Check {number} of {answer}, by {voter}") for number, check in checks]
+
+
+def _shown_check(check: VoteCheck, title: str) -> ShownStep:
+    place = "in the sandbox" if check.is_sandboxed else "without a sandbox"
+    return {
+        "title": title,
+        "number": 0,
+        "about": "running" if check.is_running else f"ran {place}, {check.seconds:.1f} s",
+        "code": safe(check.code),
+        "arguments": [],
+        "output": safe(check.printed),
+        "value": "",
+        "error": safe(check.error),
+        "plots": [],
+    }
+
+
+def _describe_missed_pictures(proposal: Proposal) -> list[str]:
+    voters = [ballot.voter for ballot in proposal.ballots if ballot.missed_pictures]
+    return [f"{listed(voters)} {NO_PICTURES}."] if voters else []
 
 
 def _failed_votes(state: RunState, proposal: Proposal, *, is_hidden: bool) -> list[str]:
@@ -501,9 +593,20 @@ def _byline(view: RunView, finding: NodeFinding, stale: str) -> list[str]:
         review = "nobody has reviewed it on this data" if is_same and approvers else UNSEEN
         return [f"Ran again{cause}, without a model · {code[0]}", code[1], f"{code[2]} · {review}"]
     pieces = ["By ", agent]
-    if approvers:
-        pieces += [" · approved by ", *_names(approvers)]
+    for verb, names in _by_kind_of_review(view.state, finding["node"], approvers or ()).items():
+        pieces += [f" · {verb} by ", *_names(names)]
     return [*pieces, origin + (f" · {version}" if version else "")]
+
+
+def _by_kind_of_review(state: RunState, node: str, approvers: Sequence[str]) -> dict[str, list[str]]:
+    """Group the approvers by what their yes rests on. An agent that has run no code has only read the answer."""
+    checkers = checkers_of(state, node)
+    groups: dict[str, list[str]] = {}
+    for name in approvers:
+        seat = state.seats.get(name)
+        verb = "approved" if seat is None or seat.human else "read"
+        groups.setdefault("checked on the data" if name in checkers else verb, []).append(name)
+    return groups
 
 
 def _names(names: Sequence[str]) -> list[str]:

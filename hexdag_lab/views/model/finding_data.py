@@ -4,6 +4,8 @@ from typing import Any, Literal, NotRequired
 
 from typing_extensions import TypedDict
 
+from .conversation_data import ShownStep
+
 FindingPhase = Literal["waiting", "working", "proposed", "done", "failed", "skipped"]
 PartKind = Literal["markdown", "text", "number", "table", "picture", "chart", "remark"]
 
@@ -67,8 +69,10 @@ class FindingReview(TypedDict):
 
     voter: str
     verdict: str  # such as "sent answer 1 back"
+    basis: str  # such as "checked it on the data", or "could not see the pictures"
     reason: str
     is_yes: bool
+    checks: list[ShownStep]  # the code that the voter has run
 
 
 class FindingNote(TypedDict):
@@ -95,6 +99,64 @@ class StaleWords(TypedDict):
     note: str  # asks for new words; empty if the node takes no note
 
 
+class ShownReading(TypedDict):
+    """Another option of an assumption, and what the answer gives with it."""
+
+    option: str
+    state: Literal["missing", "pending", "same", "changed", "failed"]
+    text: str  # the most telling change, such as "lost: 174 → 121" or "6 of 9 values"; or the error
+    then: str  # the new value with which that text ends; empty if it has none
+
+
+class ShownAssumption(TypedDict):
+    name: str
+    question: str
+    option: str  # the one in force
+    standing: str  # "decided" or "only in this answer"; empty if the agent has chosen it
+    is_own: bool  # it was given with `only=`
+    others: list[ShownReading]
+    remark: str  # that the file of rules disagrees
+    is_folded: bool
+
+
+class AssumptionBox(TypedDict):
+    all: list[ShownAssumption]
+    fold: str  # what is folded: "1 more gives the same result on this data, 1 is decided"
+    is_due: bool  # readings that need no click are missing, so a page that shows the box asks for them
+    may_decide: bool
+    result_id: str  # differs for each result, so that no preview outlasts the one that it was made for
+
+
+class MovedAnswer(TypedDict):
+    node: str
+    label: str  # "Q4, lost" or "6 of 9 values"
+    now: str
+    then: str
+    error: str
+    result: list[ResultPart]  # with its changes marked, if no single value tells them
+
+
+class KeptOption(TypedDict):
+    """The decision for all that keeps an answer's present option."""
+
+    line: str
+    moves_others: bool  # other answers have another option, so it needs a preview of its own
+
+
+class ShownDecision(TypedDict):
+    """What a decision moves, and its line in the rules. For a remembered note, it has only the line."""
+
+    headline: str  # "3 of 7 answers move"
+    answers: list[MovedAnswer]
+    remarks: list[str]  # about the other nodes below
+    line: str
+    about_line: str
+    keep: KeptOption | None
+    is_due: bool  # nobody has asked for the preview yet
+    is_over: bool  # all answers have been run
+    is_unwritten: bool  # it was applied, and the file lacks its line
+
+
 class EarlierAnswer(TypedDict):
     """The answer that a note has put aside. Screens keep it until there is a new one."""
 
@@ -109,11 +171,14 @@ class NodeFinding(FindingLine):
     question: str
     notes: list[FindingNote]  # what people have added to the question
     words: str  # Markdown
+    unsupported: list[str]  # the numbers of its words, or of a memo, that are not in the result
     result: list[ResultPart]
+    assumptions: AssumptionBox | None
     code: str
     byline: list[str]  # who made and checked it, in pieces of which every second is a name
     is_checked: bool  # whether somebody has approved this result
     remarks: list[str]  # what to know before trusting it, a sentence each
+    cautions: list[str]  # the same about its decisions, the rules, its numbers and what its voters have missed
     reviews: list[FindingReview]  # also those of the answers that were sent back, the oldest first
     sent_back: int
     revision: AnswerRevision | None
@@ -128,4 +193,5 @@ class NodeFinding(FindingLine):
     error: str
     repair: str  # the note that asks for a repair; empty if no agent could make one
     takes_notes: bool
+    rules_file: str  # in which a note can be remembered; empty if the run writes no rules
     is_hidden: bool  # by preview=False

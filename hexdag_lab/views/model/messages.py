@@ -14,7 +14,7 @@ from .call_data import CallPages, CallsUnderWay, CallTextData
 from .conversation_data import ComparedCaseData, ConversationAsked, ConversationData, LanesData, TurnData
 from .discussion_data import DiscussionData
 from .file_data import FileHistoryData, FilePageData, FileWavesData, RestoredData
-from .finding_data import NodeFinding, TableAddress, TableFile
+from .finding_data import NodeFinding, ShownDecision, TableAddress, TableFile
 from .findings_data import FindingsPage, FindingsQuery, FindingsRow, FindingsSearch, ListedDecisions
 from .health_data import HealthPage
 from .item_data import ItemQuery, ItemsCsv, ItemTablePage, OpenedItem, TrialData
@@ -147,6 +147,27 @@ class TableFileRequest(TypedDict):
     t: Literal["table_file"]
     n: int  # the answer is a `DoneMessage` with this number
     address: TableAddress
+
+
+class ReadingsRequest(TypedDict):
+    """A page needs the other readings of a `node`, or the preview of a `proposal`. They arrive with what it shows."""
+
+    t: Literal["readings"]
+    n: int  # the answer is a `DoneMessage` with this number
+    run: str
+    node: NotRequired[str]
+    proposal: NotRequired[str]
+
+
+class PreviewRequest(TypedDict):
+    """Ask what a decision would move, as far as that is known. The page asks again until the preview is over."""
+
+    t: Literal["preview"]
+    n: int  # the answer is a `DoneMessage` with this number
+    run: str
+    node: str  # below which the option was clicked
+    name: str
+    option: str
 
 
 class ByeMessage(TypedDict):
@@ -291,11 +312,21 @@ class DoTell(_Do):
 
 
 class DoSendNote(_Do):
-    """Propose a note for a node."""
+    """Propose a note for a node. With `remember`, it also becomes one of the team's rules."""
 
     act: Literal["send_note"]
     node: str
     text: str
+    remember: NotRequired[bool]
+
+
+class DoDecide(_Do):
+    """Propose an option for an assumption, in all answers or `only` in one. Null makes that one follow the others."""
+
+    act: Literal["decide"]
+    name: str
+    option: str | None
+    only: NotRequired[str]
 
 
 class DoRemoveNote(_Do):
@@ -514,6 +545,7 @@ DoMessage = (
     | DoSteer
     | DoTell
     | DoSendNote
+    | DoDecide
     | DoRemoveNote
     | DoRetry
     | DoCase
@@ -552,6 +584,8 @@ ToServer = (
     | ConversationRequest
     | DecidedCallsRequest
     | TableFileRequest
+    | ReadingsRequest
+    | PreviewRequest
     | ByeMessage
     | DoMessage
 )
@@ -706,7 +740,7 @@ class DoneMessage(TypedDict):
     text: str
     ok: NotRequired[bool]
     edits: NotRequired[list[CellEdit]]
-    answer: NotRequired[DiffData | RestoredData | DecidedCallsData | TakenCode | TableFile]
+    answer: NotRequired[DiffData | RestoredData | DecidedCallsData | TakenCode | TableFile | ShownDecision]
 
 
 class ThereMessage(TypedDict):

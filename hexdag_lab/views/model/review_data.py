@@ -10,7 +10,7 @@ from hexdag_lab.core.machine.explain.alert import Alert
 from hexdag_lab.core.machine.explain.case_report import CaseReport
 
 from .boxes.data import GraphPicture
-from .finding_data import NodeFinding
+from .finding_data import NodeFinding, ShownDecision
 from .item_data import ChangedActions, ChangedItems
 from .tool_data import ToolCallsData
 
@@ -479,6 +479,8 @@ class CardData(Card):
     trial: NotRequired[TriedData | None]
     answer: NotRequired[AnswerFacts]
     finding: NotRequired[NodeFinding]  # of that answer, while it is open and on the page Review
+    has_moves: NotRequired[bool]  # it decides an assumption or adds a rule, and that is not done yet
+    moves: NotRequired[ShownDecision | None]
     fix: NotRequired[FixData | None]
     calls: NotRequired[ToolCallsData]  # if it is for calls of a tool, all that is drawn
     live: NotRequired[bool]

@@ -5,14 +5,16 @@ The markup is ours, and every text is escaped. An untrusted notebook drops style
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
-from html import escape
+from collections.abc import Collection, Sequence
+from html import escape, unescape
 
-from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.base.wording import counted, listed
+from hexdag_lab.core.base.written_numbers import NOT_IN_RESULT, places_of_numbers
 from hexdag_lab.core.dag.answer import steer_call
 from hexdag_lab.serialization.preview_html import html_of
-from hexdag_lab.views.model.finding_data import FindingNote, NodeFinding, ResultPart, ResultTable
+from hexdag_lab.views.model.finding_data import FindingNote, FindingReview, NodeFinding, ResultPart, ResultTable
 
+from .assumptions import assumption_lines, assumptions_html
 from .pictures import listing
 
 _DIM = 'style="opacity:0.75;font-size:12px"'
@@ -20,6 +22,8 @@ _BANNER = 'style="border-left:3px solid #d99a00;padding:2px 10px;margin:6px 0"'
 _BESIDE = 'style="display:inline-block;vertical-align:top;max-width:100%;margin-right:24px"'
 MAX_UNBROKEN = 24  #: characters of a cell that stays on one line
 _CODE = 'style="white-space:pre-wrap;overflow-wrap:anywhere"'
+_MARK = f'title="{NOT_IN_RESULT}" style="background:#f0c36d55;color:inherit;border-bottom:2px solid #d99a00"'
+_TAG = re.compile(r"(<[^>]*>)")
 
 
 def finding_html(finding: NodeFinding) -> str:
@@ -27,14 +31,17 @@ def finding_html(finding: NodeFinding) -> str:
     stale = finding["stale_words"]
     blocks = [f'<p dir="auto" {_CODE}><i>{escape(note)}</i></p>' for note in _notes(finding)]
     if not stale:
-        blocks.append(words_html(finding["words"]))
+        blocks.append(_with_marks(words_html(finding["words"]), finding["unsupported"]))
     if status := _status(finding):
         blocks.append(f'<p dir="auto">{escape(status)}</p>')
-    blocks.append(result_html(finding["result"]))
+    memo_numbers = () if finding["words"] else finding["unsupported"]  # a memo's words are its result
+    blocks.append(_with_marks(result_html(finding["result"]), memo_numbers))
     if stale:
         label = f"<b>Old words.</b> {escape(stale['headline'])} {escape(stale['change'])}"
         blocks.append(f"<div {_BANNER}>{_fold(label, words_html(finding['words']))}</div>")
-    blocks += [f"<p {_BANNER}>{escape(remark)}</p>" for remark in finding["remarks"]]
+    if box := finding["assumptions"]:
+        blocks.append(assumptions_html(box))
+    blocks += [f"<p {_BANNER}>{escape(remark)}</p>" for remark in (*finding["remarks"], *finding["cautions"])]
     pieces = [escape(piece) for piece in finding["byline"]]
     if byline := "".join(f"<b>{piece}</b>" if place % 2 else piece for place, piece in enumerate(pieces)):
         cost = f" · {finding['cost']}" if finding["cost"] else ""
@@ -43,15 +50,41 @@ def finding_html(finding: NodeFinding) -> str:
         label = f"Code, {counted(len(code.splitlines()), 'line')}"
         blocks.append(_fold(label, f"<pre {_CODE}>{escape(code)}</pre>"))
     if reviews := finding["reviews"]:
-        entries = [f"<p><b>{escape(r['voter'])}</b> {r['verdict']}</p>{words_html(r['reason'])}" for r in reviews]
+        entries = list(map(_review_html, reviews))
         if revision := finding["revision"]:
             entries.append(f"<p><b>Since {revision['since']}:</b> {escape(revision['summary'])}</p>")
             entries.append(listing(revision["code"][1:], ()) if revision["code"] else "<p>The code is the same.</p>")
-        blocks.append(_fold(counted(len(reviews), "review"), "".join(entries)))
+        label = counted(len(reviews), "review")
+        if finding["is_checked"]:  # a live view has a tick for that
+            label += f", approved by {listed(pieces[3::2])}"
+        blocks.append(_fold(label, "".join(entries)))
     if earlier := finding["earlier"]:
         headline = f"<p><b>{escape(earlier['headline'])}</b></p>"
         blocks.append(f"<div {_BANNER}>{headline}{finding_html(earlier['finding'])}</div>")
     return f'<div class="hx-finding">{"".join(blocks)}</div>'
+
+
+def _review_html(review: FindingReview) -> str:
+    """A saved page goes to other people, so it has the code of a check, and not the rows that this has printed."""
+    verdict = " · ".join(filter(None, [review["verdict"], review["basis"]]))
+    html = f"<p><b>{escape(review['voter'])}</b> {verdict}</p>{words_html(review['reason'])}"
+    if checks := [f"<pre {_CODE}>{escape(check['code'])}</pre>" for check in review["checks"]]:
+        html += _fold(counted(len(checks), "check"), "".join(checks))
+    return html
+
+
+def _with_marks(html: str, numbers: Collection[str]) -> str:
+    """Mark the numbers that are in no result. The markup is ours, so each "<" in it begins a tag."""
+    if not numbers:
+        return html
+    pieces = _TAG.split(html)
+    for place in range(0, len(pieces), 2):
+        text, marked, end = unescape(pieces[place]), "", 0
+        for number in places_of_numbers(text, numbers):
+            marked += f"{escape(text[end : number.start])}<mark {_MARK}>{escape(number.text)}</mark>"
+            end = number.end
+        pieces[place] = marked + escape(text[end:])
+    return "".join(pieces)
 
 
 def words_html(markdown: str) -> str:
@@ -121,7 +154,8 @@ def _table_html(table: ResultTable) -> str:
 def finding_text(finding: NodeFinding) -> str:
     """Return the same as plain text, with the code at its end.
 
-    It has no cost, no user name and no version for a new answer, so that nbval finds the same text after each run."""
+    It has no cost, no user name, no version for a new answer, and no readings, which arrive later. So nbval finds
+    the same text after each run."""
     stale = finding["stale_words"]
     blocks = [f"Note{_age(note)}: {note['text']}" for note in finding["notes"]]
     if not stale:
@@ -130,7 +164,9 @@ def finding_text(finding: NodeFinding) -> str:
     if stale:
         label = f"Old words. {stale['headline']} {stale['change']}".strip()
         blocks.append(f"{label}\n{finding['words']}".strip())
-    blocks += finding["remarks"]
+    if assumptions := list(assumption_lines(finding["assumptions"], with_readings=False)):
+        blocks.append("\n".join(["It assumes:", *assumptions]))
+    blocks += [*finding["remarks"], *finding["cautions"]]
     byline = re.sub(r" · v\d+\b", "", "".join(finding["byline"]))
     blocks += [byline, finding["code"].rstrip()]
     if earlier := finding["earlier"]:

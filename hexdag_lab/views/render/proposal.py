@@ -17,6 +17,7 @@ from hexdag_lab.runtime.publish.case_so_far import case_so_far
 from hexdag_lab.runtime.publish.run_view import Read, RunView
 from hexdag_lab.views.model import card_model, tool_calls
 from hexdag_lab.views.model.answer_card import answer_facts
+from hexdag_lab.views.model.assumption_box import preview_of_proposal
 from hexdag_lab.views.model.boxes.pictures import proposal_picture
 from hexdag_lab.views.model.call_messages import message_line, read_inline
 from hexdag_lab.views.model.evidence import evidence_data
@@ -24,6 +25,7 @@ from hexdag_lab.views.model.finding import proposed_finding
 from hexdag_lab.views.model.shown_diff import review
 from hexdag_lab.views.model.tool_data import CallGroup
 
+from .assumptions import decision_lines
 from .finding import finding_html
 from .pictures import HTML, SVG, listing
 from .prose import prose_html
@@ -67,6 +69,7 @@ def card_pictures(state: RunState, proposal: Proposal, *, css_class: str, read: 
         "" if evidence is None else _evidence_html(evidence),
         "" if report is None else _test_html(report),
         *(f"<div>{prose_html(note)}</div>" for note in notes if note),
+        *(f"<div>{escape(line)}</div>" for line in decision_lines(preview_of_proposal(RunView(state, read), proposal))),
         svg and svg_image(svg, "The changed nodes in the graph", "max-width:100%;background:#fff"),
         listing(review(state, proposal).diff.with_steps, card["unseen"]),
         *(f"<div>{escape(vote)}</div>" for vote in card["votes"]),

@@ -44,17 +44,20 @@ from hexdag_lab.core.runs.sandbox import UNCONFINED
 from hexdag_lab.runtime.publish.answer_outputs import proposed_output
 from hexdag_lab.runtime.publish.answer_results import proposed_result
 from hexdag_lab.runtime.publish.receipts import VersionScore
-from hexdag_lab.runtime.publish.run_view import Read
+from hexdag_lab.runtime.publish.run_view import Read, RunView
 from hexdag_lab.views.model import card_model, models, outcomes, wording
+from hexdag_lab.views.model.assumption_box import preview_of_proposal
 from hexdag_lab.views.model.call_messages import read_inline
 from hexdag_lab.views.model.calls import money_line
+from hexdag_lab.views.model.finding import proposed_finding
 from hexdag_lab.views.model.questions import question_card
 from hexdag_lab.views.model.queue_panel import cases_line
 from hexdag_lab.views.model.review_data import CheckData
 from hexdag_lab.views.model.shown_diff import review
 from hexdag_lab.views.model.tool_calls import grouped, heading_of
 
-from .terminal_answers import answer_parts
+from .assumptions import decision_lines
+from .terminal_answers import answer_parts, evidence_parts
 from .terminal_calls import calls_card
 from .terminal_rows import marked_text
 
@@ -311,8 +314,10 @@ def card(
     if (answer := proposed_answer(state, proposal)) is not None:
         output = proposed_output(state, proposal, read)
         lines += answer_parts(state.run, answer, proposed_result(state, proposal, read), output)
+        lines += evidence_parts(proposed_finding(RunView(state, read).seen_by(viewer), proposal.id))
     elif proposal.title:
         lines.append(Text(proposal.title, "bold"))
+    lines += map(Text, decision_lines(preview_of_proposal(RunView(state, read), proposal)))
     lines += [Text(line, "dim") for line in shown["thread"]]
     lines += [Text(f'"{reason}"  — {wording.clean(proposal.byline, 80)}', "italic")] if reason else []
     if answer is None and (diff_is or not reviewed.diff.steps):

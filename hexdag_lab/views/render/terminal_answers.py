@@ -17,6 +17,9 @@ from hexdag_lab.core.dag.answer import NEW_WORDS
 from hexdag_lab.core.machine.explain.answers import ShownAnswer, describe_stale
 from hexdag_lab.serialization.answer_output import AnswerOutput
 from hexdag_lab.serialization.preview import Preview, parts_of
+from hexdag_lab.views.model.finding_data import NodeFinding
+
+from .assumptions import assumption_lines
 
 MAX_ROWS, MAX_COLUMNS = 12, 6  #: of a table
 _IN_DASHBOARD = "which the dashboard shows: hexdag-lab serve"
@@ -34,6 +37,14 @@ def answer_parts(run: str, answer: ShownAnswer, result: Preview, output: AnswerO
     if answer.stale:
         command = shlex.join(["hexdag-lab", "steer", run, answer.node, NEW_WORDS])
         yield Text(f"! {describe_stale(answer)} To ask for new ones:\n  {command}", "bold yellow")
+
+
+def evidence_parts(finding: NodeFinding) -> Iterator[RenderableType]:
+    """Yield what it assumes, with the readings that the lab has kept, what is in doubt, and who has checked it."""
+    yield from section("It assumes", "\n".join(assumption_lines(finding["assumptions"])))
+    yield from (Text(f"! {caution}", "yellow") for caution in finding["cautions"])
+    if finding["is_checked"]:
+        yield Text(safe_line("".join(finding["byline"])), "dim")
 
 
 def print_code(console: Console, code: str) -> None:

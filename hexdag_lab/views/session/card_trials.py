@@ -18,6 +18,7 @@ from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.runtime.publish.run_view import RunView
 from hexdag_lab.runtime.publish.trial_actions import ended_trial, trial_action_changes, trial_change_lines
 from hexdag_lab.runtime.publish.trial_reader import TrialReader
+from hexdag_lab.views.model.assumption_box import preview_of_proposal
 from hexdag_lab.views.model.changed_actions import changed_actions
 from hexdag_lab.views.model.changed_items import ChangedItemLists
 from hexdag_lab.views.model.finding import proposed_finding
@@ -55,6 +56,9 @@ class CardTrials:
                 if is_review or card["decided_at"] is None:  # the pictures of all decided ones would slow a list
                     card.update(self._finding_of(view_of(card["run"]), card["id"], known))
                 continue
+            if card["has_moves"]:
+                view = view_of(card["run"])
+                card["moves"] = preview_of_proposal(view, view.state.proposals[card["id"]])
             if card["state"] != "OPEN" or not (card["tried"] or card["is_of_queue"]):
                 continue
             id_ = card["id"]

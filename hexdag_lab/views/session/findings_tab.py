@@ -91,7 +91,9 @@ class FindingsTab:
         state = view.state
         if state.nodes[name].state is not NodeState.SUCCEEDED:
             return make(view, name)
-        source = state.nodes[name], state.version, state.finished, outdated(state).get(name)
+        source: tuple[object, ...] = state.nodes[name], state.version, state.finished, outdated(state).get(name)
+        if state.dag.nodes[name].answer is not None:  # its readings and the rules change without its node
+            source += (state.trials, state.rulebook, state.seats)
         entry = self._cache.get((make, name))
         if entry is None or entry[0] != source:
             entry = self._cache[make, name] = source, make(view, name)

@@ -38,7 +38,7 @@ class QuestionPart(RequestsPart):
         picture: Returns the output that stands for the view in the saved notebook.
     """
 
-    actions = (*ProposalPart.actions, "send_note", "remove_note", "retry", "steer")  # type: ignore[assignment]
+    actions = (*ProposalPart.actions, "send_note", "remove_note", "decide", "retry", "steer")  # type: ignore[assignment]
     saves_tables_of = ("nodes", "proposals")
 
     def __init__(
@@ -56,6 +56,7 @@ class QuestionPart(RequestsPart):
         self._source, self._variables, self._picture = source, variables, picture
         self._trials = CardTrials(user.viewer)
         self._shows_tries = False
+        self._decider = user.viewer
 
     def refresh(self) -> None:
         """Send the page what has changed. Call it on any thread."""

@@ -20,6 +20,7 @@ from hexdag_lab.views.model.shown_diff import without_known
 from .conversations import Conversations
 from .item_pages import checked_query
 from .lab_pages import LabPages
+from .reading_requests import send_readings
 from .run_screen import RunScreen
 from .table_requests import send_table
 from .updates import Updates, take_changes
@@ -36,6 +37,7 @@ class RunPart(ABC):
     saves_tables_of: tuple[str, ...] = ()  # "nodes" and "proposals", as far as it shows their findings
     shows_progress = False  # it would say that nodes run, so it looks whether they have a leader
     needs_dry_run_note = False  # its own parts do not say so
+    _decider = ""  # the viewer, if the part has the buttons of a decision
 
     def __init__(self, lab: Lab, run: Run, send: SendToPage) -> None:
         self._lab, self._send = lab, send
@@ -81,6 +83,8 @@ class RunPart(ABC):
                 self._act(message)
             case "table_file" if ("proposals" if message["address"]["proposal"] else "nodes") in self.saves_tables_of:
                 send_table(message, lambda: self._reopen().view.seen_by(""), self._send)
+            case "readings" | "preview":
+                send_readings(message, self._reopen, self._decider, self._send)
             case "table_file" | "report" | "history" | "decided_calls":  # a button waits for the answer
                 self._send({"t": "done", "n": message["n"], "text": ONLY_SHOWS})
             case "bye":

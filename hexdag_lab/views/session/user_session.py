@@ -381,7 +381,12 @@ def _tell(user: UserSession, run: Run, m: messages.DoTell) -> str:
 
 
 def _send_note(user: UserSession, run: Run, m: messages.DoSendNote) -> str:
-    return user.act("send a note", lambda by: run.steer(str(m["node"]), str(m["text"]), by=by))
+    remember = bool(m.get("remember"))
+    return user.act("send a note", lambda by: run.steer(str(m["node"]), str(m["text"]), by=by, remember=remember))
+
+
+def _decide(user: UserSession, run: Run, m: messages.DoDecide) -> str:
+    return user.submit("decide", lambda by: run.decide(str(m["name"]), m["option"], only=m.get("only"), by=by))
 
 
 def _remove_note(user: UserSession, run: Run, m: messages.DoRemoveNote) -> str:
@@ -584,7 +589,7 @@ _ON_LAB: Mapping[str, Callable[[UserSession, Any], str]] = {
 _ON_RUN: Mapping[str, Callable[[UserSession, Run, Any], str]] = {
     "steer": _steer, "retry": _retry, "rerun": _rerun, "stale": _stale, "revert": _revert, "set": _set_result,
     "change": _change, "tell": _tell, "send_note": _send_note, "case": _steer_case, "rate": _rate,
-    "add_step": _add_step, "remove": _remove, "remove_note": _remove_note,
+    "add_step": _add_step, "remove": _remove, "remove_note": _remove_note, "decide": _decide,
 }  # fmt: skip
 ACTIONS = (*_ON_LAB, *_ON_RUN)  #: each has a row in the table of docs/security.md
 

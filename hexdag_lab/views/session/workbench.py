@@ -41,6 +41,7 @@ from .item_pages import checked_query
 from .lab_files import LabFiles
 from .lab_pages import LabPages, is_of_file
 from .own_changes import step_choices
+from .reading_requests import send_readings
 from .reports import report_or_error
 from .review_pages import ReviewPages
 from .run_screen import FINDINGS, PANES, RunScreen
@@ -174,6 +175,9 @@ class Workbench:
                 self.updates.do(partial(self._send, done(message["n"], OUT_OF_SCOPE)))
             case "table_file":
                 send_table(message, partial(self._view_for_table, message), self._send)
+            case "readings" | "preview":
+                viewer = self.user.viewer if self._scope is None else ""
+                send_readings(message, partial(self._run_named, str(message.get("run"))), viewer, self._send)
             case "bye":
                 self.updates.do(self._rest)
             case "do":  # in a thread of its own, because it may wait for a store or a leader

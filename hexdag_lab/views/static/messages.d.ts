@@ -14,6 +14,8 @@ export type ToServer =
   | ConversationRequest
   | DecidedCallsRequest
   | TableFileRequest
+  | ReadingsRequest
+  | PreviewRequest
   | ByeMessage
   | DoVote
   | DoVoteAll
@@ -30,6 +32,7 @@ export type ToServer =
   | DoSteer
   | DoTell
   | DoSendNote
+  | DoDecide
   | DoRemoveNote
   | DoRetry
   | DoCase
@@ -284,6 +287,27 @@ export interface TableAddress {
   number: number;
 }
 /**
+ * A page needs the other readings of a `node`, or the preview of a `proposal`. They arrive with what it shows.
+ */
+export interface ReadingsRequest {
+  t: "readings";
+  n: number;
+  run: string;
+  node?: string;
+  proposal?: string;
+}
+/**
+ * Ask what a decision would move, as far as that is known. The page asks again until the preview is over.
+ */
+export interface PreviewRequest {
+  t: "preview";
+  n: number;
+  run: string;
+  node: string;
+  name: string;
+  option: string;
+}
+/**
  * A screen is gone, for example because its cell ran again.
  */
 export interface ByeMessage {
@@ -450,7 +474,7 @@ export interface DoTell {
   text: string;
 }
 /**
- * Propose a note for a node.
+ * Propose a note for a node. With `remember`, it also becomes one of the team's rules.
  */
 export interface DoSendNote {
   t: "do";
@@ -458,6 +482,18 @@ export interface DoSendNote {
   act: "send_note";
   node: string;
   text: string;
+  remember?: boolean;
+}
+/**
+ * Propose an option for an assumption, in all answers or `only` in one. Null makes that one follow the others.
+ */
+export interface DoDecide {
+  t: "do";
+  n: number;
+  act: "decide";
+  name: string;
+  option: string | null;
+  only?: string;
 }
 /**
  * Propose to remove the note with this text.
@@ -1048,11 +1084,14 @@ export interface NodeFinding {
   question: string;
   notes: FindingNote[];
   words: string;
+  unsupported: string[];
   result: ResultPart[];
+  assumptions: AssumptionBox | null;
   code: string;
   byline: string[];
   is_checked: boolean;
   remarks: string[];
+  cautions: string[];
   reviews: FindingReview[];
   sent_back: number;
   revision: AnswerRevision | null;
@@ -1067,6 +1106,7 @@ export interface NodeFinding {
   error: string;
   repair: string;
   takes_notes: boolean;
+  rules_file: string;
   is_hidden: boolean;
 }
 export interface FindingNote {
@@ -1102,14 +1142,56 @@ export interface ResultTable {
   was?: [number, number, string][];
   new_rows?: number[];
 }
+export interface AssumptionBox {
+  all: ShownAssumption[];
+  fold: string;
+  is_due: boolean;
+  may_decide: boolean;
+  result_id: string;
+}
+export interface ShownAssumption {
+  name: string;
+  question: string;
+  option: string;
+  standing: string;
+  is_own: boolean;
+  others: ShownReading[];
+  remark: string;
+  is_folded: boolean;
+}
+/**
+ * Another option of an assumption, and what the answer gives with it.
+ */
+export interface ShownReading {
+  option: string;
+  state: "missing" | "pending" | "same" | "changed" | "failed";
+  text: string;
+  then: string;
+}
 /**
  * A ballot on an answer.
  */
 export interface FindingReview {
   voter: string;
   verdict: string;
+  basis: string;
   reason: string;
   is_yes: boolean;
+  checks: ShownStep[];
+}
+/**
+ * A try, or another call of a tool.
+ */
+export interface ShownStep {
+  title: string;
+  number: number;
+  about: string;
+  code: string;
+  arguments: [string, string][];
+  output: string;
+  value: string;
+  error: string;
+  plots: string[];
 }
 /**
  * What an approved answer has changed since the one that was sent back.
@@ -1865,6 +1947,8 @@ export interface CardData {
   trial?: TriedData | null;
   answer?: AnswerFacts;
   finding?: NodeFinding;
+  has_moves?: boolean;
+  moves?: ShownDecision | null;
   fix?: FixData | null;
   calls?: ToolCallsData;
   live?: boolean;
@@ -2239,6 +2323,35 @@ export interface AnswerFacts {
   outcome: string;
 }
 /**
+ * What a decision moves, and its line in the rules. For a remembered note, it has only the line.
+ */
+export interface ShownDecision {
+  headline: string;
+  answers: MovedAnswer[];
+  remarks: string[];
+  line: string;
+  about_line: string;
+  keep: KeptOption | null;
+  is_due: boolean;
+  is_over: boolean;
+  is_unwritten: boolean;
+}
+export interface MovedAnswer {
+  node: string;
+  label: string;
+  now: string;
+  then: string;
+  error: string;
+  result: ResultPart[];
+}
+/**
+ * The decision for all that keeps an answer's present option.
+ */
+export interface KeptOption {
+  line: string;
+  moves_others: boolean;
+}
+/**
  * What a fix has in place of evidence: both scores, which are empty if one is missing, what it removes, and
  * the failures that remain.
  */
@@ -2608,20 +2721,6 @@ export interface QuestionCellData {
   note_risks: string[];
   obstacle: "" | "spending" | "pause";
   picture?: SavedPicture;
-}
-/**
- * A try, or another call of a tool.
- */
-export interface ShownStep {
-  title: string;
-  number: number;
-  about: string;
-  code: string;
-  arguments: [string, string][];
-  output: string;
-  value: string;
-  error: string;
-  plots: string[];
 }
 /**
  * All versions of a file, the oldest first.
@@ -3070,7 +3169,7 @@ export interface DoneMessage {
   text: string;
   ok?: boolean;
   edits?: CellEdit[];
-  answer?: DiffData | RestoredData | DecidedCallsData | TakenCode | TableFile;
+  answer?: DiffData | RestoredData | DecidedCallsData | TakenCode | TableFile | ShownDecision;
 }
 /**
  * What a restore has done, and what is outdated now.

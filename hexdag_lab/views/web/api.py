@@ -40,6 +40,7 @@ from hexdag_lab.runtime.publish.cases import Case
 from hexdag_lab.runtime.publish.item_cells import shown_text
 from hexdag_lab.runtime.publish.run_view import RunView, reader_of
 from hexdag_lab.serialization.case_keys import keyed_cases
+from hexdag_lab.views.model.assumption_box import preview_of_proposal
 from hexdag_lab.views.model.call_messages import load_messages
 from hexdag_lab.views.model.decision import decision, expired
 from hexdag_lab.views.model.finding import proposed_finding
@@ -542,6 +543,8 @@ def card_of(proposal: ProposalHandle, agent: str, made: CallCards) -> dict[str, 
     card = _with_whole_diff(decision(state, shown, time.time(), agent), state, shown)
     if shown.is_answer and agent in state.seats and state.seats[agent].human:  # for the side bar; a picture is large
         card["finding"] = proposed_finding(RunView(state, reader_of(proposal)).seen_by(agent), shown.id)
+    if moves := preview_of_proposal(RunView(state, reader_of(proposal)), shown):
+        card["moves"] = moves
     if shown.call is not None:
         card["step"] = step_data(shown.call)
         (row,) = card["calls"]["rows"]

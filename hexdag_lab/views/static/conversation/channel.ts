@@ -8,6 +8,9 @@ import type {
   ConversationRequest,
   DecidedCallsData,
   DecidedCallsRequest,
+  PreviewRequest,
+  ReadingsRequest,
+  ShownDecision,
   ShownParts,
   TableFile,
   TableFileRequest,
@@ -22,7 +25,9 @@ export type ConversationBench = {
   acts: Acts &
     CardActs &
     ((request: Omit<DecidedCallsRequest, "n">) => Promise<DecidedCallsData | string>) &
-    ((request: Omit<TableFileRequest, "n">) => Promise<TableFile | string>);
+    ((request: Omit<TableFileRequest, "n">) => Promise<TableFile | string>) &
+    ((request: Omit<ReadingsRequest, "n">) => Promise<string>) &
+    ((request: Omit<PreviewRequest, "n">) => Promise<ShownDecision | string>);
 };
 
 /** A saved report has none. */

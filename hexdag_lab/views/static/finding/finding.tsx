@@ -3,6 +3,7 @@
 import { Clock, TriangleAlert } from "lucide-preact";
 import type { ComponentChildren } from "preact";
 import { useMemo, useState } from "preact/hooks";
+import { Step } from "../conversation/step.tsx";
 import { Sign } from "../graph/states.tsx";
 import type { AnswerRevision, FindingReview, NodeFinding } from "../messages.d.ts";
 import type { Acts } from "../pages/actions.d.ts";
@@ -12,8 +13,10 @@ import { counted } from "../review/numbers.ts";
 import { sectionsOf } from "../review/patch.ts";
 import { PythonCode } from "../text/code.tsx";
 import { Markdown } from "../text/markdown.tsx";
+import { Assumptions } from "./assumptions.tsx";
 import { RemoveNote } from "./remove_note.tsx";
 import { Result } from "./result.tsx";
+import { Toggle } from "./toggle.tsx";
 
 /** Sends a note to the finding's node. It answers with the refusal, or with an empty text. */
 export type SendNote = (text: string) => Promise<string>;
@@ -22,7 +25,7 @@ export type SendNote = (text: string) => Promise<string>;
 type Props = {
   of: NodeFinding;
   sendNote?: SendNote | undefined;
-  /** With it, each note has a button that removes it. */
+  /** With it, each note has a button that removes it, and assumptions can be decided. */
   acts?: Acts | undefined;
   tries?: ComponentChildren;
   children?: ComponentChildren;
@@ -44,10 +47,11 @@ export function Finding(props: Props) {
     <div class="hx-finding">
       <Notes of={of} acts={props.acts} />
       <Status of={of} sendNote={sendNote} />
-      {!of.stale_words && <Words text={of.words} />}
-      <Result parts={of.result} name={of.node} />
+      {!of.stale_words && <Words text={of.words} unsupported={of.unsupported} />}
+      <Result parts={of.result} name={of.node} unsupported={of.words ? [] : of.unsupported} />
       <OldWords of={of} sendNote={sendNote} />
-      <Remarks all={of.remarks} />
+      <Assumptions key={`${of.run} ${of.node}`} of={of} acts={props.acts} />
+      <Remarks all={[...of.remarks, ...of.cautions]} />
       <Provenance {...props} />
       <Earlier of={of} />
     </div>
@@ -111,11 +115,11 @@ export function Status({ of, sendNote }: Props) {
   );
 }
 
-function Words({ text }: { text: string }) {
+function Words({ text, unsupported }: { text: string; unsupported?: string[] }) {
   if (!text) return null;
   return (
     <div class="finding-words">
-      <Markdown text={text} />
+      <Markdown text={text} unsupported={unsupported} />
     </div>
   );
 }
@@ -162,19 +166,12 @@ function NoteButton({ label, note, sendNote }: { label: string; note: string; se
   );
 }
 
-export const Toggle = ({ label, isOpen, set }: { label: string; isOpen: boolean; set: (isOpen: boolean) => void }) => (
-  <button type="button" class="link finding-fold" aria-expanded={isOpen} onClick={() => set(!isOpen)}>
-    <Sign shape={isOpen ? "open" : "folded"} />
-    {label}
-  </button>
-);
-
 function reviewsLabel({ sent_back, reviews }: NodeFinding): string {
   if (!sent_back) return counted(reviews.length, "review");
   return `Sent back ${["once", "twice"][sent_back - 1] ?? `${sent_back} times`}`;
 }
 
-/** Who made and checked it, and the folds for its code, its tries and its reviews. */
+/** Who made and checked it, and the folds for its code, its tries, its reviews and their checks. */
 export function Provenance({ of, tries, children }: Props) {
   const [open, setOpen] = useState<string>();
   const folds = new Map<string, Fold>();
@@ -184,6 +181,8 @@ export function Provenance({ of, tries, children }: Props) {
   else if (tries && of.steps) folds.set("tries", [counted(of.steps, "step"), tries]);
   const reviews = [<Reviews all={of.reviews} />, of.revision && <Revision of={of.revision} name={of.node} />];
   if (of.reviews.length) folds.set("reviews", [reviewsLabel(of), reviews]);
+  const checks = checksOf(of.reviews);
+  if (checks) folds.set("checks", checks);
   if (!of.byline.length && !folds.size && !children) return null;
   const content = open && folds.get(open)?.[1];
   return (
@@ -206,6 +205,14 @@ export function Provenance({ of, tries, children }: Props) {
   );
 }
 
+/** The code that voters have run on the data. */
+export function checksOf(reviews: FindingReview[]): Fold | undefined {
+  const checks = reviews.flatMap((review) => review.checks);
+  if (!checks.length) return undefined;
+  const steps = checks.map((check) => <Step of={check} />);
+  return [counted(checks.length, "check"), <div class="finding-checks">{steps}</div>];
+}
+
 function Revision({ of: { since, summary, result, code }, name }: { of: AnswerRevision; name: string }) {
   const hunk = useMemo(() => sectionsOf(code)[0]?.hunks[0], [code.join("\n")]);
   return (
@@ -221,10 +228,11 @@ function Revision({ of: { since, summary, result, code }, name }: { of: AnswerRe
 
 export const Reviews = ({ all }: { all: FindingReview[] }) => (
   <ul class="finding-reviews" aria-label="Reviews">
-    {all.map(({ voter, verdict, reason, is_yes }) => (
+    {all.map(({ voter, verdict, basis, reason, is_yes }) => (
       <li class={is_yes ? "is-yes" : "is-no"}>
         <StateSign state={is_yes ? "done" : "failed"} />
         <b>{voter}</b> <span class={is_yes ? "ok" : "bad"}>{verdict}</span>
+        {basis && <span class="dim"> · {basis}</span>}
         {reason && <Markdown text={reason} />}
       </li>
     ))}

@@ -7,6 +7,7 @@ import { Chart } from "../node/charts.tsx";
 import type { ChartData } from "../node/data.d.ts";
 import { Link, Said } from "../review/controls.tsx";
 import { Markdown } from "../text/markdown.tsx";
+import { withMarks } from "../text/unsupported.tsx";
 import { download } from "../workbench/download.ts";
 
 /** `name` is for saved files. In a comparison, `sides` names this result and the earlier one, as in "answer 2". */
@@ -14,6 +15,8 @@ type Props = {
   parts: ResultPart[];
   name?: string;
   sides?: [later: string, earlier: string] | undefined;
+  /** The numbers of a memo that are in no result. */
+  unsupported?: string[];
 };
 type PartProps = Omit<Props, "parts"> & { part: ResultPart };
 
@@ -46,7 +49,7 @@ function Part(props: PartProps) {
   );
 }
 
-function Body({ part, name = "result", sides = ["now", "earlier"] }: PartProps) {
+function Body({ part, name = "result", sides = ["now", "earlier"], unsupported = [] }: PartProps) {
   const file = [name, part.name].filter(Boolean).join("-");
   if (part.table) return <Sheet part={part} table={part.table} file={file} />;
   if (part.picture) return <Pictures part={part} picture={part.picture} file={file} sides={sides} />;
@@ -60,8 +63,9 @@ function Body({ part, name = "result", sides = ["now", "earlier"] }: PartProps) 
     );
   }
   const show = (text: string) => {
-    if (part.kind === "markdown") return <Markdown text={text} />;
-    return text.includes("\n") ? <pre dir="auto">{text}</pre> : <p dir="auto">{text}</p>;
+    if (part.kind === "markdown") return <Markdown text={text} unsupported={unsupported} />;
+    const pieces = withMarks(text, unsupported);
+    return text.includes("\n") ? <pre dir="auto">{pieces}</pre> : <p dir="auto">{pieces}</p>;
   };
   return (
     <>

@@ -5,10 +5,19 @@ import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { Conversation } from "../conversation/conversation.tsx";
 import { Finding, StateSign } from "../finding/finding.tsx";
+import { NoteField, useDraft } from "../finding/note_field.tsx";
 import { Sign } from "../graph/states.tsx";
-import type { FindingsQuery, FindingsRow, ListedTasks, PersonDecision, ShownParts } from "../messages.d.ts";
+import type {
+  FindingsQuery,
+  FindingsRow,
+  ListedTasks,
+  NodeFinding,
+  PersonDecision,
+  ShownParts,
+} from "../messages.d.ts";
 import type { Acts, Go } from "../pages/actions.d.ts";
-import { Link } from "../review/controls.tsx";
+import { Link, Said } from "../review/controls.tsx";
+import { useAction } from "../review/hooks.ts";
 import { counted } from "../review/numbers.ts";
 import { duration, now } from "../workbench/format.js";
 import { Empty, useClock } from "../workbench/parts.js";
@@ -266,8 +275,20 @@ function Whole({ node, parts, acts, go, isPast }: Props & { node: string }) {
       acts={acts}
       tries={hasTalk && <Conversation run={finding.run} node={node} />}
     >
+      {acts && finding.takes_notes && finding.code && <Note of={finding} acts={acts} />}
       {go && <Link act={() => go({ node, group: [] })}>Select the node</Link>}
     </Finding>
+  );
+}
+
+/** Other tasks take their notes in the node's panel, which says what a note may repeat. */
+function Note({ of, acts }: { of: NodeFinding; acts: Acts }) {
+  const action = useAction(acts);
+  return (
+    <>
+      <NoteField of={of} draft={useDraft()} action={action} />
+      <Said text={action.said} failed={action.failed} />
+    </>
   );
 }
 

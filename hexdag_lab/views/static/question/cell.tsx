@@ -1,8 +1,10 @@
 // A question's cell: the agent's latest try while it works, what it waits for, and then its answer.
 
-import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
 import { Step } from "../conversation/step.tsx";
-import { Earlier, Finding, Notes, Reviews, StateSign, Toggle } from "../finding/finding.tsx";
+import { Earlier, Finding, Notes, Reviews, StateSign } from "../finding/finding.tsx";
+import { NoteField, useDraft } from "../finding/note_field.tsx";
+import { Toggle } from "../finding/toggle.tsx";
 import type { CardData, QuestionCellData, ShownParts, ShownStep } from "../messages.d.ts";
 import { NoteRisks } from "../node/notes.tsx";
 import { Card } from "../review/card.tsx";
@@ -52,12 +54,7 @@ function Question({ bench, parts, cell }: Props & CellProps) {
 
   const { node, state } = finding;
   const sendNote = (text: string) => acts({ act: "send_note", node, text });
-  const submitNote = async () => {
-    if (!(await action.send({ act: "send_note", node, text: draft.text }))) draft.setText("");
-  };
-  const field = isLive && finding.takes_notes && (
-    <NoteField agent={finding.agent} draft={draft} isBusy={action.busy} submit={submitNote} />
-  );
+  const field = isLive && finding.takes_notes && <NoteField of={finding} draft={draft} action={action} />;
   const hasEnded = state === "done" || state === "failed" || state === "skipped";
   const hasOwnCard = cards.some((card) => card.id === finding.proposal);
   const showsFinding = hasEnded || (state === "proposed" && !hasOwnCard);
@@ -157,48 +154,5 @@ function Tries({ bench, cell, count }: CellProps & { count?: number }) {
         <Step key={step.number} of={step} />
       ))}
     </div>
-  );
-}
-
-/** The field moves when the answer arrives, and must not lose what somebody is typing. */
-function useDraft() {
-  const [text, setText] = useState("");
-  const hadFocus = useRef(false);
-  return { text, setText, hadFocus };
-}
-
-type FieldProps = {
-  agent: string;
-  draft: ReturnType<typeof useDraft>;
-  isBusy: boolean;
-  submit: () => Promise<void>;
-};
-
-function NoteField({ agent, draft, isBusy, submit }: FieldProps) {
-  const input = useRef<HTMLInputElement>(null);
-  useLayoutEffect(() => {
-    const element = input.current;
-    if (draft.hadFocus.current) element?.focus({ preventScroll: true });
-    return () => {
-      draft.hadFocus.current = Boolean(element?.matches(":focus"));
-    };
-  }, []);
-  const onSubmit = (event: Event) => {
-    event.preventDefault();
-    if (draft.text.trim() && !isBusy) void submit();
-  };
-  return (
-    <form class="question-note" onSubmit={onSubmit}>
-      <input
-        ref={input}
-        dir="auto"
-        aria-label={`Note for ${agent}`}
-        placeholder={`Send ${agent} a note…`}
-        value={draft.text}
-        readOnly={isBusy}
-        onInput={(event) => draft.setText(event.currentTarget.value)}
-      />
-      {draft.text.trim() && <button disabled={isBusy}>Send</button>}
-    </form>
   );
 }

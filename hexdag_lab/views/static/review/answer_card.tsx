@@ -2,8 +2,10 @@
 
 import type { ComponentChildren } from "preact";
 import { useContext, useMemo, useRef, useState } from "preact/hooks";
-import { Remarks, Reviews, Toggle } from "../finding/finding.tsx";
+import { Assumptions } from "../finding/assumptions.tsx";
+import { checksOf, Remarks, Reviews } from "../finding/finding.tsx";
 import { Result } from "../finding/result.tsx";
+import { Toggle } from "../finding/toggle.tsx";
 import type { AnswerFacts, CardData, ReviewData } from "../messages.d.ts";
 import type { Acts } from "../pages/actions.d.ts";
 import { Markdown } from "../text/markdown.tsx";
@@ -58,7 +60,7 @@ export function AnswerCard({ card, answer, deciding, open, children }: FormProps
       {!isOpen && <Outcome card={card} />}
       {answer.why_asked && <p class="warn">{answer.why_asked}</p>}
       <Alerts card={card} />
-      <Words answer={answer} />
+      <Words card={card} answer={answer} />
       {finding && !answer.read_it && (
         <Result
           parts={finding.result}
@@ -66,7 +68,9 @@ export function AnswerCard({ card, answer, deciding, open, children }: FormProps
           sides={answer.since ? [`answer ${answer.number}`, answer.since] : undefined}
         />
       )}
+      {finding && <Assumptions of={finding} />}
       {finding && <Remarks all={finding.remarks.filter((remark) => !alertTexts.includes(remark))} />}
+      {finding && <Remarks all={finding.cautions} />}
       <div class="answer-columns">
         <div>
           <Code card={card} answer={answer} />
@@ -92,11 +96,11 @@ export function AnswerCard({ card, answer, deciding, open, children }: FormProps
   );
 }
 
-function Words({ answer }: Pick<Props, "answer">) {
+function Words({ card, answer }: Props) {
   if (!answer.read_it) {
     return (
       <div class="finding-words">
-        <Markdown text={answer.words} />
+        <Markdown text={answer.words} unsupported={card.finding?.unsupported} />
       </div>
     );
   }
@@ -156,6 +160,8 @@ function Folds({ card, answer, children }: Props & { children: ComponentChildren
   const folds: [label: string, content: ComponentChildren][] = [];
   if (answer.earlier_words) folds.push([`Words of ${answer.since}`, <Markdown text={answer.earlier_words} />]);
   if (tries) folds.push([tries === 1 ? "1 try" : `${tries} tries`, conversations.draw(card.id)]);
+  const checks = checksOf(card.finding?.reviews ?? []);
+  if (checks) folds.push(checks);
   if (answer.inputs) folds.push(["Inputs", <pre tabIndex={0}>{answer.inputs}</pre>]);
   const content = folds.find(([label]) => label === opened)?.[1];
   return (
@@ -249,7 +255,7 @@ export function DecidedAnswer({ card, answer, open }: FormProps) {
       {isOpened && (
         <>
           <Alerts card={card} />
-          <Words answer={answer} />
+          <Words card={card} answer={answer} />
           {open && <Link act={open}>Review it with its result</Link>}
           <Code card={card} answer={answer} />
           <AllReviews card={card} />

@@ -226,6 +226,7 @@ function Decided({ card, acts, deciding, open }: FormProps) {
         {card.receipt && <small class="dim"> {card.receipt}</small>}
         {card.alerts.map(({ kind, headline }) => kind === "listening" && <small class="warn"> {headline}</small>)}
         {card.alerts.map(({ kind, headline }) => kind === "worse" && <b class="bad sides">{headline}</b>)}
+        {card.moves?.is_unwritten && <span class="warn sides">{card.moves.about_line}</span>}
         <Sides card={card} />
         <Unjudged card={card} />
         {!opened && <Objections card={card} />}

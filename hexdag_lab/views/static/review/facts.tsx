@@ -1,6 +1,7 @@
 // The parts of a proposal that the card and the page Review both show.
 
 import { Bot, User } from "lucide-preact";
+import { MovesOfCard } from "../finding/moves.tsx";
 import type { BallotData, CardData, FindingData } from "../messages.d.ts";
 import { duration, now } from "../workbench/format.js";
 import { Badge } from "./controls.tsx";
@@ -155,6 +156,7 @@ export function Change({ card, deciding }: Props & { deciding?: Deciding }) {
   const isListed = !card.steps?.length && (card.action || card.source?.length === 0);
   return (
     <>
+      {card.moves && <MovesOfCard card={card} of={card.moves} />}
       {isListed && <Changes lines={card.changes} />}
       <Diff of={card} controls={controls} />
     </>

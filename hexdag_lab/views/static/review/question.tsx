@@ -13,6 +13,8 @@ import { useDecision } from "./notices.tsx";
 /** As views/model/questions.py makes it. `example` is JSON. */
 export type Asked = Doubt & {
   card: string;
+  item: string;
+  noun: string;
   text: string;
   to: string[];
   example: string;

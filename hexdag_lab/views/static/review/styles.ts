@@ -1,5 +1,6 @@
 // The styles of the diff, the table, the card and the page Review, for a shadow root.
 
+import ASSUMPTIONS from "../finding/assumptions.css";
 import FINDING from "../finding/finding.css";
 import GRAPH from "../graph/graph.css";
 import TABLE from "../table/table.css";
@@ -16,5 +17,5 @@ import TOOLS from "./tool_calls.css";
 
 export const DIFF_STYLE = BASE + DIFF + WORDS;
 export const TABLE_STYLE = DIFF_STYLE + TABLE;
-export const CARD_STYLE = TABLE_STYLE + CARD + TEST + ROWS + TOOLS + MARKDOWN + FINDING + ANSWER;
+export const CARD_STYLE = TABLE_STYLE + CARD + TEST + ROWS + TOOLS + MARKDOWN + FINDING + ASSUMPTIONS + ANSWER;
 export const REVIEW_STYLE = CARD_STYLE + REVIEW + GRAPH;

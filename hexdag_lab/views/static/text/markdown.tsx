@@ -2,6 +2,7 @@
 
 import MarkdownIt from "markdown-it";
 import { useMemo } from "preact/hooks";
+import { htmlWithMarks } from "./unsupported.tsx";
 
 const MAX_PARSED = 200_000; // characters; a longer text would freeze the page, so it stays plain
 const SAFE_LINK = /^(https?:\/\/|mailto:)/i;
@@ -46,8 +47,10 @@ parser.core.ruler.push("direction", ({ tokens }) => {
 
 parser.renderer.rules.table_open = () => '<table tabindex="0">'; // it may scroll
 
-export function Markdown({ text }: { text: string }) {
-  const html = useMemo(() => (text.length > MAX_PARSED ? null : parser.render(text)), [text]);
+/** `unsupported` has the numbers to mark. */
+export function Markdown({ text, unsupported = [] }: { text: string; unsupported?: string[] | undefined }) {
+  const render = () => (text.length > MAX_PARSED ? null : htmlWithMarks(parser.render(text), unsupported));
+  const html = useMemo(render, [text, unsupported.join("\n")]);
   if (html === null)
     return (
       <div class="markdown unparsed" dir="auto">

@@ -1,4 +1,4 @@
-"""A screen says "approved by" only beside the result that the voter has seen."""
+"""A screen says "read by" only beside the result that the voter has seen."""
 
 import pytest
 
@@ -26,7 +26,7 @@ def claim_in(run):
     result = run.wait(PATIENCE)["answer"]
     finding = finding_of(run.view, "answer")
     verdicts = [review["verdict"] for review in finding["reviews"]]
-    claims = {"approved by reviewer" in "".join(finding["byline"]), finding["is_checked"]}
+    claims = {"read by reviewer" in "".join(finding["byline"]), finding["is_checked"]}
     assert len(claims) == 1
     return result, any(claims) or "approved the answer" in verdicts
 

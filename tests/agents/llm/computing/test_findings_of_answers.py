@@ -53,7 +53,7 @@ def test_an_approved_answer_names_its_reviewers_and_what_was_sent_back(lab, serv
 
     assert (found["state"], found["text"], found["words"], found["code"]) == ("done", "South leads.", WORDS, SUMS)
     assert found["result"][0]["table"]["rows"] == [["north", "321"], ["south", "4,001"]]
-    assert "".join(found["byline"]) == "By analyst · approved by reviewer · v2 · on the present data"
+    assert "".join(found["byline"]) == "By analyst · read by reviewer · v2 · on the present data"
     assert (found["tries"], found["sent_back"], found["is_checked"]) == (2, 1, True)
     assert [(review["verdict"], review["reason"]) for review in found["reviews"]] == [
         ("sent answer 1 back", NO["reason"]),
@@ -65,7 +65,7 @@ def test_an_approved_answer_names_its_reviewers_and_what_was_sent_back(lab, serv
     assert revision["result"] == [proposed]
     assert [(line[0], line[-5:]) for line in revision["code"][2:]] == [("-", "max()"), ("+", "sum()")]
     assert all(part in finding_html(found) for part in (revision["summary"], "max()"))
-    assert all(part in finding_text(found) for part in (WORDS, "4,001", "approved by reviewer", SUMS.strip()))
+    assert all(part in finding_text(found) for part in (WORDS, "4,001", "read by reviewer", SUMS.strip()))
 
 
 def test_after_new_data_the_words_are_marked_and_the_offered_note_renews_them(lab, serve):
@@ -201,7 +201,7 @@ def test_a_fork_and_its_fork_say_who_has_approved_an_answer_or_that_nobody_has(l
 
     found = finding(fork.fork())
 
-    assert "".join(found["byline"]) == f"By analyst{' · approved by reviewer' * is_reviewed} in {run.id}{PRESENT}"
+    assert "".join(found["byline"]) == f"By analyst{' · read by reviewer' * is_reviewed} in {run.id}{PRESENT}"
     assert (found["is_checked"], found["mark"]) == (is_reviewed, "" if is_reviewed else "not reviewed")
 
 

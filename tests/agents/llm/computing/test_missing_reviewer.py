@@ -61,7 +61,7 @@ def test_asking_again_gets_the_review_without_a_new_answer(lab, serve):
     waiting_for(run, "dana").ask_again()
     assert results_of(run)["answer"] == 6
     assert (len(analyst.asked), len(reviewer.asked)) == (2, 2)
-    assert byline(run).startswith("By analyst · approved by reviewer ·")
+    assert byline(run).startswith("By analyst · read by reviewer ·")
     assert finding_of(run.view, "answer")["remarks"] == []
 
 

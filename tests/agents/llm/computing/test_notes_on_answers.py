@@ -164,7 +164,7 @@ def test_screens_keep_the_answers_if_the_model_fails_on_a_note_and_a_removal_bri
     earlier = finding["earlier"]
     assert (finding["state"], earlier["finding"]["is_checked"]) == ("failed", False)
     for text in (finding_text(finding), finding_html(finding), everything_in(report_of(run, "dana"))):
-        assert all(part in text for part in (earlier["headline"], FIRST[1], "4,321", "approved by", "Failed"))
+        assert all(part in text for part in (earlier["headline"], FIRST[1], "4,321", "read by", "Failed"))
     assert "on the present data" not in finding_text(finding)
     assert finding_text(finding).count("def answer") == 1
     assert finding_line(run.view, "answer")["mark"] == "has an earlier answer"

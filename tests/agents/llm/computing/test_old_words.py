@@ -52,7 +52,7 @@ def test_an_answer_that_stays_below_a_value_set_by_hand_has_not_run_again(lab, s
     run.set_result("sales", sales_of(4, 5))
     assert run.wait(120)["answer"] == 6
     finding = finding_of(run.view, "answer")
-    assert "".join(finding["byline"]) == "By analyst · approved by reviewer · v2"
+    assert "".join(finding["byline"]) == "By analyst · read by reviewer · v2"
     assert finding["stale_words"]["change"] == ""
     assert finding["remarks"][0].startswith("Stale")
 

@@ -25,7 +25,7 @@ def test_each_question_has_its_answer_and_words_for_earlier_data_are_marked(lab,
     page = run.report(tmp_path / "report.html").read_text("utf-8")
     assert f'<h1 dir="auto">{run.id}</h1>' in page
     parts = "How many units?", "We sold many.", "def answer(sales)", "And doubled?", "twice as many", "180"
-    assert_in_order(text_of(page), *parts, "approved by reviewer", "def a_double(answer)")
+    assert_in_order(text_of(page), *parts, "read by reviewer", "def a_double(answer)")
     assert "Written for earlier data" not in text_of(page)
     run.set_result("sales", sales_of(4, 5))
     run.wait(120)

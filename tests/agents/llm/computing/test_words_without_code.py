@@ -33,7 +33,7 @@ def test_approved_words_are_the_result_and_are_still_not_computed(lab, serve):
     assert "no code" in review.prompt
     shown = finding(run)
     assert (shown["mark"], shown["remarks"], shown["code"]) == ("not computed", [NOT_COMPUTED], "")
-    assert "".join(shown["byline"]) == "By analyst · approved by reviewer · v2"
+    assert "".join(shown["byline"]) == "By analyst · read by reviewer · v2"
     assert run.source("answer").startswith("hx.task('analyst'")
     assert "hx.task(" in run.code()
 
