@@ -80,9 +80,12 @@ def assumptions_of_node(run: ReadRun, node: str, timeout: float | None) -> dict[
     """Wait for a node and for its other readings, and return its assumptions by name."""
     deadline = inf if timeout is None else time.monotonic() + timeout
     connection = run._connection
-    awaited_result(connection, run.id, node, timeout)
-    state = _awaited(connection, run.id, partial(_all_plans, node), deadline)
-    return {name: _assumption(run, state, node, readings) for name, readings in readings_of(state, node).items()}
+    while True:
+        awaited_result(connection, run.id, node, None if timeout is None else max(0.0, deadline - time.monotonic()))
+        record = run.state.nodes.get(node)
+        state = _awaited(connection, run.id, partial(_all_plans, node), deadline)
+        if can_read(state, node) or state.nodes.get(node) is record:  # or else it runs again, and has no result now
+            return {name: _assumption(run, state, node, each) for name, each in readings_of(state, node).items()}
 
 
 def _assumption(run: ReadRun, state: RunState, node: str, readings: AssumptionReadings) -> Assumption:

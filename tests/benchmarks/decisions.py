@@ -65,8 +65,8 @@ def changed_decision(answers: int) -> tuple[int, float, float]:
         return len(server.asked) - first_calls, in_lab, by_call
 
 
-def seconds_until_shown(answers: int, assumes: bool) -> float:
-    """The median seconds from a question to its result, while a screen asks for the readings of the one before."""
+def seconds_until_shown(answers: int, assumes: bool) -> list[float]:
+    """The seconds from each question to its result, while a screen asks for the readings of the one before."""
     seconds = []
     with analyst(assumes=assumes) as server, hx.Lab() as lab:
         lab.add_agent(hx.LLMAgent("analyst", model="scripted", url=server.url, python=True))
@@ -78,7 +78,7 @@ def seconds_until_shown(answers: int, assumes: bool) -> float:
             run.propose(run.dag.add_node(question(number))).wait(600)
             run.wait(600)
             seconds.append(time.perf_counter() - began)
-    return statistics.median(seconds)
+    return seconds
 
 
 def table(answers: int) -> str:
@@ -90,9 +90,10 @@ def table(answers: int) -> str:
         "| --- | --- | --- | --- | --- |",
         f"| {answers} answers | {calls} | {in_lab:.2f} s | {by_call:.2f} s | no call |",
         "",
-        "| | without assumptions | with an assumption | goal |",
+        "| until an answer is shown | without assumptions | with an assumption | goal |",
         "| --- | --- | --- | --- |",
-        f"| until an answer is shown | {without:.3f} s | {with_one:.3f} s | no longer |",
+        f"| median | {statistics.median(without):.3f} s | {statistics.median(with_one):.3f} s | no longer |",
+        f"| slowest | {max(without):.3f} s | {max(with_one):.3f} s | |",
     ]
     return "\n".join([f"{machine(load)}.", "", *lines])
 

@@ -94,7 +94,7 @@ class AssumptionReadings(NamedTuple):
 
 def readings_of(state: RunState, node: str) -> dict[str, AssumptionReadings]:
     """Return the readings of a node's assumptions, by name."""
-    answer = state.dag.nodes[node].answer
+    answer = state.dag.nodes[node].answer if node in state.dag else None
     if answer is None:
         return {}
     record = state.nodes[node]

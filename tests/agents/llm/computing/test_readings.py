@@ -11,6 +11,7 @@ from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.invariants import violations
 from hexdag_lab.core.machine.trials import readings
 from hexdag_lab.lab.admin.disk import collect
+from hexdag_lab.lab.admin.storage_admin import audit
 from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.lab.readings import NO_LEADER, request_preview, request_readings
 from hexdag_lab.runtime.pools.inline import InlinePool
@@ -188,7 +189,7 @@ def test_each_answer_then_has_the_value_that_the_preview_has_computed(lab, serve
     await_quiet(run)
     preview = shown_preview(run.view, options)
     assert [(each["node"], each["is_answer"]) for each in preview["others"]] == [("plain", False), ("last", True)]
-    assert (preview["is_over"], preview["total"], run.version) == (True, 4, 5)
+    assert (preview["is_over"], preview["total"], run.state.version) == (True, 4, 5)
     assert preview_parts(run.view, options, "answer")[0]["earlier"] == "6"
     previewed = {each["node"]: int(each["outcome"]["then"].replace(",", "")) for each in preview["answers"]}
     assert previewed == {"answer": 5, "both": 506 if only else 505, "below": 1506 if only else 1505}
@@ -196,3 +197,25 @@ def test_each_answer_then_has_the_value_that_the_preview_has_computed(lab, serve
     run.decide("north", "ignored", only=only).wait(120)
     results = run.wait(120)
     assert ({name: results[name] for name in previewed}, len(server.asked)) == (previewed, calls)
+
+
+def test_a_process_that_follows_gets_readings_and_the_same_preview_for_a_click_and_for_its_card(tmp_path, serve):
+    store = f"sqlite:///{tmp_path}/lab.db"
+    with hx.Lab(pool="inline", store=store) as lab, hx.Lab(store=store, leader=False) as follower:
+        run, _ = answered(lab, serve, code=code_of())
+        assert follower.attach(run.id).assumptions("answer", timeout=60)["north"].results["ignored"] == 5
+        lab.add_agent(hx.HumanAgent("ben"))
+        proposal = run.decide("north", "ignored", by="ben")
+        options = readings.options_in(run.state, run.state.proposals[proposal.id])
+        assert options == readings.options_for(run.state, "north", "ignored")
+        assert shown_preview(run.view, options)["answers"][0]["outcome"]["text"] == "6 → 5"
+        assert audit(store, run.id).findings == ()
+
+
+def test_the_readings_of_a_slow_answer_wait_for_a_click(lab, serve, monkeypatch):
+    monkeypatch.setattr(readings, "MAX_UNASKED_SECONDS", 0.4)
+    run, _ = answered(lab, serve, code=code_of(f"time.sleep(0.5) or {UNITS}"))
+    request_readings(run, "answer")
+    assert (shown_assumptions(run.view, "answer")[0]["needs_click"], count_asked(run)) == (True, 0)
+    request_readings(run, "answer", "north")
+    assert (shown_assumptions(run.view, "answer")[0]["needs_click"], count_asked(run)) == (False, 1)
