@@ -6,11 +6,13 @@ from contextlib import suppress
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.core.machine.decisions import change_for, choice_of
 from hexdag_lab.core.machine.proposals.answer_reviews import approvers_of
 from hexdag_lab.lab.admin.storage_admin import audit
 from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.lab.rules import read_rules
 from hexdag_lab.testing.endpoint import ScriptedEndpoint
+from hexdag_lab.views.model.finding import finding_of
 from tests.lab.notebook.asking_kit import PATIENCE, Gate
 from tests.runtime.kit import until
 
@@ -157,6 +159,9 @@ def test_an_answer_that_is_under_way_takes_the_decision(team, held, is_new):
     assert run.wait(PATIENCE) == {"a": 11, "b": 21}
     assert approvers_of(run.state, "b") == ("reviewer",)
     assert len(team.server.asked) - calls <= 3
+    shown = finding_of(run.view, "b")
+    assert not shown["is_checked"]  # its reviewer has seen another result
+    assert "nobody has reviewed" in "".join(shown["byline"])
 
 
 def test_a_decision_outlasts_its_answers(team):
@@ -238,3 +243,15 @@ def test_a_line_gives_its_option_to_a_new_answer_that_lists_it(team, lab_options
     task = hx.task("analyst", "Take <20 of 'subtracted', 'ignored', 'halved'>", name="b")
     assert after(run, run.propose(hx.Changeset.on(run.dag).add_node(task)))["b"] == result
     assert run.dag.nodes["b"].answer.decided == {"refunds": option.replace("halfed", "ignored")}
+
+
+def test_decisions_that_are_sent_at_once_all_apply(team):
+    run = team.start(a=10, b=20)
+    run.wait(PATIENCE)
+    changes = [
+        change_for(run.state, choice_of(run.state, "refunds", *each)) for each in [("subtracted", ["a"]), ("ignored",)]
+    ]
+    assert [run.proposed(None, change, "").wait(PATIENCE) for change in changes] == ["APPLIED", "APPLIED"]
+    assert run.wait(PATIENCE) == {"a": 10, "b": 21}
+    assert run.explanation("b", fresh=True, timeout=PATIENCE) == "That is all."
+    assert run.result("b") == 21
