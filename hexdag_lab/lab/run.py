@@ -95,6 +95,7 @@ from . import readings as reading_api
 from . import report as report_api
 from . import trial as trial_api
 from . import turn as turn_api
+from . import unsupported as number_api
 from .admin import disk, saved_votes
 from .connection.connection import Connection
 from .connection.owner_names import namespaces_of
@@ -120,7 +121,6 @@ from .study import study as study_api
 from .study import terms as study_terms
 from .study.links import StudyLinks
 from .trial_plans import AS_RECORDED, plan_for_code, rewind_of
-from .unsupported import unsupported_numbers
 from .waiting import await_previews, awaited, is_at_standstill, notice_look, people_only, undecided, wait
 
 if TYPE_CHECKING:
@@ -523,7 +523,7 @@ class Run:
         name = self._known(node)
         self.result(name)
         self._connection.keep_results_of(self.id)  # only a stored input has the digest that tells whether it is equal
-        return unsupported_numbers(self.view, name)
+        return number_api.unsupported_numbers(self.view, name)
 
     @property
     def rules(self) -> str:

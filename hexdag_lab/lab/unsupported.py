@@ -12,7 +12,7 @@ from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.base.written_numbers import unfound_numbers
 from hexdag_lab.core.machine.answers import run_inputs_for, why_words_are_stale
 from hexdag_lab.core.machine.memos import is_memo, number_sources
-from hexdag_lab.core.runs.memo import NumberSources
+from hexdag_lab.core.runs.computation import NumberSources
 from hexdag_lab.core.runs.run import NodeState, is_set_by_hand
 from hexdag_lab.runtime.publish.run_view import RunView, read_input
 

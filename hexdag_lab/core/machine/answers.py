@@ -21,8 +21,7 @@ from hexdag_lab.core.runs.inputs import names_no_input, servers_of, shared_input
 from hexdag_lab.core.runs.run import NodeRecord, NodeState
 from hexdag_lab.core.runs.sandbox import Sandbox
 
-from . import assumptions
-from .memos import may_review_memo
+from . import assumptions, memos
 from .proposals import answer_reviews, vote_checks
 from .state import RunState
 from .volatile import asked_at
@@ -233,7 +232,7 @@ def computation_of(state: RunState, name: str) -> Computation | None:
     """Return what a worker needs to run a node's answer, or to ask its agent for one; None for any other node."""
     entry = state.dag.entries[name]
     spec = entry.spec
-    if not (computes(state, spec) or may_review_memo(state, name)):
+    if not (computes(state, spec) or (spec.agent and memos.may_review_memo(state, name))):
         return None
     decided = (state.proposals.get(id_) for id_ in state.nodes[name].decisions or ())
     answers = [proposal for proposal in decided if proposal is not None and proposal.is_answer]

@@ -10,7 +10,7 @@ from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.code.display.exported_answers import unmasked_question_of
 from hexdag_lab.core.dag.deciding import assumptions_of
 from hexdag_lab.core.dag.tasks import is_task
-from hexdag_lab.core.runs.memo import NumberSources
+from hexdag_lab.core.runs.computation import NumberSources
 from hexdag_lab.core.votes.policies.for_answers import is_pure_reviewer
 
 from .discussion.briefings import briefing_for

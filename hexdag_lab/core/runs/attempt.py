@@ -10,11 +10,10 @@ from hexdag_lab.core.base.speedups import wide
 from hexdag_lab.core.dag.changeset import Changeset
 
 from .attempt_kind import AttemptKind
-from .computation import AnswerAbove, Computation
+from .computation import AnswerAbove, Computation, NumberSources
 from .dry_run import DryRun
 from .files import LabLocation
 from .items import MapInstructions
-from .memo import NumberSources
 from .model_calls import DEFAULT_MODELS, AgentLimits, CallSettings, Models
 from .notes import NO_NOTES, NodeNotes
 from .rulebook import TaskRules

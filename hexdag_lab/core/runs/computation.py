@@ -80,3 +80,11 @@ class AnswerAbove(NamedTuple):
     words: str
     is_stale: bool  #: the words were written for other inputs, other code or another result
     question: str = ""  #: as it was asked, so it may have a key
+
+
+class NumberSources(NamedTuple):
+    """Where the numbers of a memo, or of an answer's words, may come from; see `core.base.written_numbers`."""
+
+    results: FrozenDict[ValueRef]  #: by node
+    asked: tuple[str, ...]  #: the goal, the questions, their notes and the rules
+    inputs_text: str  #: the descriptions of the answers' inputs

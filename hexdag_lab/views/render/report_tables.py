@@ -10,7 +10,7 @@ from hexdag_lab.core.machine.memos import is_memo
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.runtime.publish.run_view import RunView
 from hexdag_lab.serialization.preview import Preview, parts_of
-from hexdag_lab.views.model.finding_data import NodeFinding, ResultPart
+from hexdag_lab.views.model.finding_data import NodeFinding, ResultPart, ShownAssumption
 from hexdag_lab.views.model.result_parts import remark, result_parts
 
 MAX_ROWS = 20  #: of such a table that is still shown
@@ -64,7 +64,18 @@ class PrivateTables:
             finding["stale_words"] = {**stale_words, "change": "", "earlier": []}
         if revision:
             finding["revision"] = {**revision, "summary": "", "result": []}
+        if box := finding["assumptions"]:
+            finding["assumptions"] = {**box, "all": list(map(_without_cells, box["all"]))}
         return finding
+
+
+def _without_cells(assumption: ShownAssumption) -> ShownAssumption:
+    """Keep whether each other option changes the result. An error may quote a cell too."""
+    texts = {"changed": "another result", "failed": "its error is left out"}
+    others = [reading.copy() for reading in assumption["others"]]
+    for reading in others:
+        reading["text"], reading["then"] = texts.get(reading["state"], ""), ""
+    return {**assumption, "others": others}
 
 
 def _has_long_table(preview: Preview) -> bool:

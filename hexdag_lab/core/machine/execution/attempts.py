@@ -24,13 +24,12 @@ from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.wiring import MANY
 from hexdag_lab.core.machine import effects as ef
 from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import memos, rule_checks, rules
 from hexdag_lab.core.machine import messages as ms
-from hexdag_lab.core.machine import rule_checks, rules
 from hexdag_lab.core.machine.answers import answers_above, computation_of, computes, run_inputs_for, takes_all_inputs
 from hexdag_lab.core.machine.budget.limits import Purse, purse
 from hexdag_lab.core.machine.discussion import briefings
 from hexdag_lab.core.machine.discussion.goal_checks import follow_goal, needs_call
-from hexdag_lab.core.machine.memos import is_memo, number_sources
 from hexdag_lab.core.machine.notes import repeated_effects
 from hexdag_lab.core.machine.notes.looks import has_missed_note, start_again
 from hexdag_lab.core.machine.notes.older import dated_notes
@@ -262,7 +261,7 @@ def _needs_finished_upstreams(state: RunState, spec: NodeSpec) -> bool:
     Such a node saves items, acts on the world, or may have a cached result. Or it would hold a lease, or a place in
     its lane, that others could use while it waits.
     """
-    if spec.each is not None or is_source(state, spec.name) or computes(state, spec) or is_memo(state, spec.name):
+    if spec.each is not None or is_source(state, spec.name) or computes(state, spec) or _is_memo(state, spec.name):
         return True
     return spec.effects or reusable(spec) or spec.exclusive is not None or lane_of(state, spec) != MAIN
 
@@ -281,9 +280,13 @@ def _has_risky_upstream(state: RunState, name: str) -> bool:
         return True
     if any(up in state.steps.actors or up in state.steps.parked or nodes[up].notes.given for up in upstreams):
         return True
-    if any(computes(state, entries[up].spec) or is_memo(state, up) for up in upstreams):
+    if any(computes(state, entries[up].spec) or _is_memo(state, up) for up in upstreams):
         return True  # its attempt may end to wait for a vote
     return any(entries[up].spec.effects or entries[up].spec.each or nodes[up].failures for up in upstreams)
+
+
+def _is_memo(state: RunState, name: str) -> bool:
+    return state.dag.nodes[name].agent is not None and memos.is_memo(state, name)  # a run without agents never loads it
 
 
 def capable(state: RunState, requires: Iterable[str]) -> bool:
@@ -310,7 +313,7 @@ def task_of(state: RunState, name: str) -> Task:
     durable = spec.durable if state.queue is None else True  # a queue's cases need a result long after it was made
     computation = computation_of(state, name)
     runs = _runner(state, spec.agent)  # the agent's function, which runs instead of the node's
-    memo = number_sources(state, name) if is_memo(state, name) else None
+    memo = memos.number_sources(state, name) if _is_memo(state, name) else None
     if computation is not None:
         timeout = timeout if memo else None  # otherwise it holds for each run of the code
         durable = True  # only a stored result has a digest, which tells whether the answer's words still fit

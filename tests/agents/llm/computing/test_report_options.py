@@ -13,7 +13,8 @@ from tests.agents.llm.computing.kit import APPROVE, COMPUTES, add_analyst, add_r
 pytestmark = COMPUTES
 CLEAN = """def clean(raw, trials: Annotated[Literal["kept", "dropped"], "Do trials count?"] = "kept"):
     print(raw.tail(1))
-    return {"customers": raw if trials == "kept" else raw.assign(spent=raw.spent.shift()), "removed": 4321}
+    table = raw.set_index("mail")
+    return {"customers": table if trials == "kept" else table.replace({7: 70}), "removed": 4321}
 """
 COUNT = "def count(clean):\n    return len(clean['customers'])\n"
 LOOK = "print(raw.to_csv())"
@@ -55,6 +56,7 @@ def test_a_long_table_that_feeds_an_answer_is_nowhere_in_the_file_unless_it_is_n
     run = start(lab, serve, 21, "Still clean.", "Now that many.")
     assert re.findall(r".{0,80}customer\d+@", whole(run)) == []
     assert "4,321" in reading(run)
+    assert "another result" in reading(run)
     assert "customer20@" in reading(run, answers=["clean"])
     assert "Do trials count?" in reading(run, answers="count")
 
@@ -68,6 +70,10 @@ def test_a_long_table_that_feeds_an_answer_is_nowhere_in_the_file_unless_it_is_n
     ]:
         with pytest.raises(error):
             run.report("report.html", **options)
+
+    run.decide("trials", "dropped").wait(60)
+    run.wait(60)
+    assert re.findall(r".{0,80}customer\d+@", whole(run)) == []
 
     run = run.fork(inputs={"raw": customers(30)})
     run.wait(60)
