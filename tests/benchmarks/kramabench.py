@@ -38,6 +38,8 @@ def run_of(lab: hx.Lab, folder: Path, domain: str) -> hx.Run:
 
 
 def is_right(value: Any, label: Any) -> bool:
+    if isinstance(value, dict):  # models add the evidence, as in {"state": "Ohio", "reports": 2989}
+        return any(is_right(part, label) for part in value.values())
     if isinstance(label, list):
         return isinstance(value, list) and sorted(map(_plain, value)) == sorted(map(_plain, label))
     if isinstance(label, str):
