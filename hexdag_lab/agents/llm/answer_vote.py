@@ -27,7 +27,7 @@ from hexdag_lab.runtime.agents.agent_runner import Context
 from hexdag_lab.runtime.agents.check_runner import CheckRunner
 from hexdag_lab.runtime.publish.proposed_answer import ProposedAnswer
 
-from .asking import ask_about, goal_text, link_of
+from .asking import ask_about, goal_text, link_of, rules_of
 from .reading import results_above
 from .whole_inputs import WholeInputs
 from .working.note_reader import QUESTION_IS_NEWER
@@ -95,6 +95,7 @@ async def vote_on_answer(mind: Mind, context: Context) -> Ballot:
         link=link_of(context),
         pictures=pictures,
         answer_turn=lambda: turn,
+        rules=rules_of(context),
         saw_pictures=has_seen_pictures.append,
     )
     if (runner := getattr(context, "checks", None)) is not None and answer.has_result:

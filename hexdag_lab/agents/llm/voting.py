@@ -43,7 +43,7 @@ from hexdag_lab.runtime.publish.case_so_far import earlier_stages
 from hexdag_lab.runtime.publish.run_view import ProposalView
 
 from .answer_vote import vote_on_answer
-from .asking import RULES, ask_about, goal_text, link_of
+from .asking import RULES, ask_about, goal_text, link_of, rules_of
 from .reading import (
     described_inputs,
     look_function,
@@ -117,7 +117,7 @@ class Votes:
         question = ModelQuestion(
             "vote", proposal.id, VOTE, "\n\n".join(prompt), BallotAnswer, partial(state.spending, context.agent),
             called=context.called, look=look_function(state, self.mind), matter=matter + read.recording_key,
-            link=link_of(context),
+            link=link_of(context), rules=rules_of(context),
         )  # fmt: skip
         long_parts = WholeInputs({**results, "the proposal": described})
         answer: BallotAnswer = await ask_about(self.mind, question, long_parts, _log.warning)
@@ -168,6 +168,7 @@ async def _vote_on_call(mind: Mind, context: Context, proposal: Proposal) -> Bal
         partial(state.spending, context.agent),
         called=context.called,
         link=link_of(context),
+        rules=rules_of(context),
     )
     answer: BallotAnswer = await ask_about(mind, question, WholeInputs(parts), _log.warning)
     return answer.ballot()
