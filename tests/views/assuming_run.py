@@ -30,18 +30,24 @@ CHECK = "print('rows:', len(sales), 'of', sales.region[0].upper())"
 WORDS = "We sold 174 units in Q3, which is worth €1.9 million."
 
 
-def assuming_run(lab, serve, *, preview=None, **start):
+def assuming_run(lab, serve, *, preview=None, gate=None):
     """Return it at rest, with its analyst's server. The reviewer checks `total` on the data, and reads the others."""
     turns = {
         "And twice": in_turn(python(DOUBLE), "That is twice as many."),
         "Which shares": in_turn(python(SHARES), "The south leads."),
         "How many units": in_turn(python(TOTAL), WORDS, WORDS, python(TOTAL), "We sold 174 units."),
     }
-    server = serve(lambda prompt: next(turn for question, turn in turns.items() if question in prompt)(prompt))
+
+    def analyst(prompt):
+        if gate is not None:
+            gate.wait(120)
+        return next(turn for question, turn in turns.items() if question in prompt)(prompt)
+
+    server = serve(analyst)
     lab.add_agent(hx.LLMAgent("analyst", model="scripted", url=server.url, python=True))
     add_reviewer(lab, serve, python(CHECK), APPROVE, verifies=True)
     total = hx.task("analyst", "How many units were sold?", name="total", preview=preview).after("sales")
-    run = lab.start(hx.Dag.of(total), inputs={"sales": sales_of(53, 100, 21)}, **start)
+    run = lab.start(hx.Dag.of(total), inputs={"sales": sales_of(53, 100, 21)})
     for task in (
         hx.task("analyst", "Which shares do the regions have?", name="shares").after("sales"),
         hx.task("analyst", "And twice that?", name="double").after("total"),

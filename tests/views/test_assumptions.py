@@ -2,14 +2,17 @@
 
 import json
 import re
+import threading
 
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.lab.readings import await_readings
+from hexdag_lab.lab.rules import check_answers
 from hexdag_lab.views.model.assumption_box import preview_of_proposal
 from hexdag_lab.views.model.changed_findings import changed_findings
-from hexdag_lab.views.model.finding import finding_of, proposed_finding
+from hexdag_lab.views.model.finding import BEFORE_RULES, finding_line, finding_of, proposed_finding
 from hexdag_lab.views.render.finding import finding_html, finding_text
 from hexdag_lab.views.session.reading_requests import send_readings
 from hexdag_lab.views.session.user_session import Identity, UserSession, perform
@@ -108,6 +111,32 @@ def test_the_card_of_a_decision_has_the_preview_of_the_click(lab, serve):
     proposal = run.decide("north", OTHER, by="marie")
     card = preview_of_proposal(run.view, run.state.proposals[proposal.id])
     assert card == preview | {"keep": None}
+
+
+def test_an_answer_that_lacks_a_decision_is_marked_and_stays_in_sight_while_it_is_checked(lab, serve):
+    gate = threading.Event()
+    gate.set()
+    run, _ = assuming_run(lab, serve, gate=gate)
+    decide(lab, run, option=OTHER)
+    until(lambda: OTHER in run.rules)
+    assert [finding_line(run.view, node)["mark"] == BEFORE_RULES for node in ("total", "double")] == [False, True]
+
+    gate.clear()
+    check_answers(connection_of(lab), run.id, ["double"])
+    earlier = finding_of(run.view, "double")["earlier"]
+    gate.set()
+    assert earlier["finding"]["result"][0]["text"] == "242"
+
+
+@pytest.mark.filterwarnings("ignore:.*cannot be written")
+def test_the_card_and_the_cell_say_that_a_line_is_not_written(lab, serve, tmp_path):
+    run, _ = assuming_run(lab, serve)
+    (tmp_path / "HEXDAG.md").mkdir()
+    proposal = run.decide("north", OTHER)
+    run.wait(120)
+    card = preview_of_proposal(run.view, run.state.proposals[proposal.id])
+    assert card["is_unwritten"]
+    assert any(card["line"] in caution for caution in finding_of(run.view, "shares")["cautions"])
 
 
 def test_a_hidden_answer_shows_no_reading_and_no_check(lab, serve):

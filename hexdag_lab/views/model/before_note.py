@@ -1,4 +1,4 @@
-"""The run as it was when a node last had a result, if a note has taken that result away."""
+"""The run as it was when a node last had a result, if a note, or a check against the rules, has taken it away."""
 
 from __future__ import annotations
 
@@ -29,6 +29,9 @@ def before_note(view: RunView, node: str) -> BeforeNote | None:
     spec = state.dag.nodes[node]
     if spec.agent is None or state.nodes[node].state is NodeState.SUCCEEDED or state.queue is not None:
         return None
+    if (record := state.rulebook.checks.get(node)) is not None:
+        then = state._replace(nodes=state.nodes.set(node, record))
+        return BeforeNote(view.in_state(then), "Earlier answer, which is being checked against the changed rules.")
     version = _last_with_result(state, node)
     # The answer to a question that was rewritten since must not be taken for one to the new question.
     if version is None or unmasked_question_of(version.dag.nodes[node]) != unmasked_question_of(spec):

@@ -10,7 +10,7 @@ def changed_findings(before: RunView, now: RunView) -> set[str] | None:
     old, new = before.state, now.state
     if (old.seats, old.policy, old.finished, before.behind) != (new.seats, new.policy, new.finished, now.behind):
         return None
-    if old.rulebook.text != new.rulebook.text:
+    if (old.rulebook.text, old.rulebook.unwritten) != (new.rulebook.text, new.rulebook.unwritten):
         return None
     names = {name for name, _, _ in new.nodes.diff(old.nodes)}
     if new.dag is not old.dag:

@@ -242,6 +242,7 @@ def _add_doubts(finding: NodeFinding, view: RunView, *, has_old_words: bool) -> 
     finding["assumptions"] = box_of_node(view, node, is_hidden=finding["is_hidden"])
     if spec.answer is not None:
         finding["cautions"] += [*_describe_dropped(spec.answer), *_describe_rule_changes(view.state, spec)]
+    finding["cautions"] += _describe_unwritten(view.state, node)
     if not finding["is_hidden"] and not has_old_words:
         _mark_numbers(finding, unsupported_numbers(view, node))
 
@@ -260,11 +261,20 @@ def _describe_dropped(answer: CodeAnswer) -> list[str]:
     ]
 
 
+def _describe_unwritten(state: RunState, node: str) -> list[str]:
+    """A cell shows no card of an applied proposal, so it says this itself."""
+    return [
+        f"{rules.rules_file(state)} does not have this line yet: {clean(masked_words(line), MAX_ERROR)}"
+        for proposal, line in state.rulebook.unwritten
+        if node in state.proposals[proposal].changeset.touches
+    ]
+
+
 def _describe_rule_changes(state: RunState, spec: NodeSpec) -> list[str]:
     if not rules.rule_changes(state, spec.name):
         return []
-    if rules.is_being_checked(state, spec.name):
-        return [f"It was {BEFORE_RULES}. {spec.agent} is checking it."]
+    if spec.name in state.rulebook.checks:
+        return []  # the headline of the earlier answer says it
     return [f"It was {BEFORE_RULES}. To have {spec.agent} check it, run its cell again, or use fresh=True."]
 
 

@@ -58,7 +58,8 @@ class CardTrials:
                 continue
             if card["has_moves"]:
                 view = view_of(card["run"])
-                card["moves"] = preview_of_proposal(view, view.state.proposals[card["id"]])
+                proposal = view.state.proposals.get(card["id"])  # the renewal of an expired one is not in the run
+                card["moves"] = proposal and preview_of_proposal(view, proposal)
             if card["state"] != "OPEN" or not (card["tried"] or card["is_of_queue"]):
                 continue
             id_ = card["id"]

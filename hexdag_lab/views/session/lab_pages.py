@@ -95,7 +95,6 @@ class LabPages:
                 if cards[-1]["needs_you"] and is_unopposed and tally.may_approve_together(state, proposal):
                     alike.append(proposal.id)
         self._item_previews.add_to(cards, lambda run: self._lab.open_run(run).view, questions)
-        self._trials.add_to(cards, lambda run: self._lab.open_run(run).view)
         renewals = {new.renews: (state, new) for state, new in self._renewals.of_lab(self._lab, rows)}
         past, run_by_proposal = [], {}
         for row in list(rows)[-MOST_RUNS:]:
@@ -110,6 +109,7 @@ class LabPages:
             run = run_by_proposal[proposal.id]
             card = decision(run.feed.state, proposal, now, viewer)
             latest.append({**card, "receipt": receipt_of(run, card) if card["version"] else ""})
+        self._trials.add_to([*cards, *latest], lambda run: self._lab.open_run(run).view)
         return {
             "own": len(own),
             "others": len(waiting) - len(own),
