@@ -34,10 +34,10 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import run_of
 from hexdag_lab.core.runs.budget import Budget
 from hexdag_lab.core.runs.cases import QueueTerms
+from hexdag_lab.core.runs.computation import RULES_FILE
 from hexdag_lab.core.runs.dry_run import DryRun, dry_run_of
 from hexdag_lab.core.runs.model_calls import Models
 from hexdag_lab.core.runs.region import Region
-from hexdag_lab.core.runs.rulebook import RULES_FILE
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.runs.worker import Worker
 from hexdag_lab.core.studies.terms import is_study, parent_of
@@ -57,7 +57,7 @@ from hexdag_lab.runtime.stores import checked_store
 from hexdag_lab.runtime.stream_encoding import tolerate_any_text
 from hexdag_lab.serialization import case_keys
 
-from . import agent_bench, runs
+from . import agent_bench, rules_file, runs
 from . import inbox as inbox_api
 from . import proposal as proposal_api
 from . import question as question_api
@@ -1138,7 +1138,7 @@ class Lab:
         try:
             for run_id in list(self._connection.rule_writers):
                 with suppress(HexdagError):  # the line stays due
-                    rules_api.write_lines(self._connection, run_id)
+                    rules_file.write_lines(self._connection, run_id)
             if wait and wait is not _WAIT_FOR_RESULTS and self._connection.open:
                 self._connection.finish_actions(lambda text: say(f"{text}; Ctrl-C stops at once"))
             if wait and self._connection.open:

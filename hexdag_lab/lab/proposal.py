@@ -51,7 +51,7 @@ from hexdag_lab.runtime.publish.run_view import ProposalView, RunView
 from hexdag_lab.runtime.publish.trial_actions import trial_change_lines
 from hexdag_lab.worker.context import context as node_context
 
-from . import rules as rules_api
+from . import rules_file
 from .connection.connection import BallotSaved, Connection
 from .file_check import checked_state
 from .file_support import file_support
@@ -396,7 +396,7 @@ class ProposalHandle(ProposalView):
                 return self._remark_on_overtaken(message)
             view = RunView(self.run_state, self._connection.client.reader(self._run_id))
             raise with_edits(late, view, self._id, message.by) from None
-        rules_api.write_lines(self._connection, self._run_id)
+        rules_file.write_lines(self._connection, self._run_id)
         evidence = self._proposal.evidence
         if message.choice is Choice.APPROVE and evidence is not None and evidence.new_columns:
             file_support().remember_approval(self._connection, self._state, self._id, message.by)
@@ -675,7 +675,7 @@ class ProposalHandle(ProposalView):
         """
         feed = self._connection.feed(self._run_id)
         wait(feed, self._is_decided, timeout, self._awaited_people, proposal=self._id)
-        rules_api.write_lines(self._connection, self._run_id)
+        rules_file.write_lines(self._connection, self._run_id)
         return self.state
 
     def wait_for_requests(self, timeout: float | None = None) -> tuple[Request, ...]:
@@ -708,7 +708,7 @@ class ProposalHandle(ProposalView):
     async def _awaited(self) -> ProposalState:
         await awaited(self._connection.feed(self._run_id), self._is_decided, self._awaited_people, proposal=self._id)
         if self._state.rulebook.unwritten:
-            await asyncio.to_thread(rules_api.write_lines, self._connection, self._run_id)
+            await asyncio.to_thread(rules_file.write_lines, self._connection, self._run_id)
         return self.state
 
     def _awaited_people(self, state: RunState) -> str:
@@ -772,7 +772,7 @@ def submit(
             # Keep the id reserved until this process sees its proposal, whether that is ours or the other process's.
             feed.wait(lambda state: id_ in state.proposals, timeout=30)
         if was_id_free:
-            rules_api.write_lines(connection, run_id)
+            rules_file.write_lines(connection, run_id)
             return ProposalHandle(connection, run_id, id_)
 
 

@@ -54,7 +54,7 @@ from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.journal.run_list import check_not_being_deleted, deletions
 from hexdag_lab.runtime.publish.run_view import has_preview_function
 
-from . import file_check, rules, source_change
+from . import file_check, rules_file, source_change
 from .agents.invitation import seat_guests, share_catalog
 from .agents.replaced import warn_of_old_attempts
 from .agents.seats import seats_of
@@ -119,7 +119,7 @@ def start(
     team_rules = None
     has_file = os.path.exists(connection.rules_path or "")  # noqa: PTH110  # `Path.exists` raises in a closed folder
     if queue is None and (analysts or is_fork or has_file):
-        team_rules = rules.rules_at_start(connection, inherited_rules, has_analyst=bool(analysts))
+        team_rules = rules_file.rules_at_start(connection, inherited_rules, has_analyst=bool(analysts))
     with suppress(SchemaError):  # only invited assistants need it, and `invite` warns
         share_catalog(connection)
     tool_vote = ToolVote.of(tool_policy, policy)
@@ -179,7 +179,7 @@ def start(
     connection.held.add(id_)
     connection.started_runs.add(id_)
     if analysts:
-        rules.keep_writing(connection, id_)
+        rules_file.keep_writing(connection, id_)
     if message.is_fork:  # it has the stored code of its original
         hide_previews(connection, id_)
     connection.names.share(id_, namespaces_of(entry.spec for entry in dag.entries.values()))
@@ -322,7 +322,7 @@ def attach(connection: Connection, run_id: str) -> None:
                 connection.keep_going(run_id)
     seat_guests(connection, [run_id])
     file_check.check_files(connection, run_id)
-    rules.resume_writing(connection, run_id)
+    rules_file.resume_writing(connection, run_id)
 
 
 def use_models(connection: Connection, run_id: str) -> None:

@@ -29,10 +29,10 @@ from hexdag_lab.core.proposals.steer import Move
 from hexdag_lab.core.runs.agent_calls import Call
 from hexdag_lab.core.runs.case_runs import CaseRun
 from hexdag_lab.core.runs.cases import NewCase, QueueTerms
+from hexdag_lab.core.runs.computation import RulesFile
 from hexdag_lab.core.runs.model_calls import CallIntent, CallReceipt, CallReport
 from hexdag_lab.core.runs.question import Ask
 from hexdag_lab.core.runs.ratings import CaseCheck, CheckFunction, Rating
-from hexdag_lab.core.runs.rulebook import RulesFile
 from hexdag_lab.core.runs.run import Bookmark, Failure
 from hexdag_lab.core.runs.sandbox import Measure
 from hexdag_lab.core.runs.worker import WorkerState

@@ -78,20 +78,22 @@ def with_line(text: str, line: str) -> str:
             text = text[:start] + new.option + text[end:]
         if old_lines:
             return text
-    if set(_plain_lines(line)) <= set(_plain_lines(text)):
+    if _plain_lines(line) in _plain_lines(text):
         return text
     line_end = "\r\n" if "\r\n" in text else "\n"
     is_open = text.removeprefix("\ufeff") and not text.endswith(("\n", "\r"))
     return text + (line_end if is_open else "") + line.replace("\n", line_end) + line_end
 
 
-def _plain_lines(text: str) -> list[str]:
-    return [squeezed(_BULLET.sub("", line)) for line in _LINE.findall(text.removeprefix("\ufeff"))]
+def _plain_lines(text: str) -> str:
+    """Return a text's lines without bullets, each between two line breaks, so that only whole lines match."""
+    lines = (squeezed(_BULLET.sub("", line)) for line in _LINE.findall(text.removeprefix("\ufeff")))
+    return "\n".join(["", *lines, ""])
 
 
 def prose_of(text: str, notes: Collection[str] = ()) -> list[str]:
     """Return the lines of a text, without the decided ones and without those that remembered notes have added."""
-    noted_lines = {line for note in notes for line in _plain_lines(note)}
+    noted_lines = {line for note in notes for line in _plain_lines(note).split("\n")}
     lines = []
     for line in _LINE.findall(text):
         if match := _as_decided(line):

@@ -25,6 +25,7 @@ from hexdag_lab.core.proposals.proposal import Check, Effect, Judgement, Proposa
 from hexdag_lab.core.runs.agent_calls import Call
 from hexdag_lab.core.runs.budget import Budget
 from hexdag_lab.core.runs.cases import QueueTerms
+from hexdag_lab.core.runs.computation import RulesFile
 from hexdag_lab.core.runs.dry_run import DryRun
 from hexdag_lab.core.runs.files import Files
 from hexdag_lab.core.runs.items import ItemReport
@@ -32,7 +33,6 @@ from hexdag_lab.core.runs.model_calls import DEFAULT_MODELS, Models
 from hexdag_lab.core.runs.question import Ask
 from hexdag_lab.core.runs.region import Reach
 from hexdag_lab.core.runs.reuse import Made
-from hexdag_lab.core.runs.rulebook import RulesFile
 from hexdag_lab.core.runs.run import Bookmark, Failure, Outcome, RunStatus, Tried
 from hexdag_lab.core.runs.shards import ShardChange, ShardProgress
 from hexdag_lab.core.runs.value import ValueRef

@@ -23,7 +23,6 @@ from hexdag_lab.core.runs.inputs import LOGIN
 from hexdag_lab.core.runs.question import Question
 from hexdag_lab.core.runs.rank import ranked
 from hexdag_lab.core.runs.reuse import UNUSED
-from hexdag_lab.core.runs.rulebook import NO_RULES, Rulebook
 from hexdag_lab.core.runs.run import SETTLED, NodeRecord, NodeState, RunStatus, Trial, Tried
 from hexdag_lab.core.votes.policies.tool_vote import ToolVote
 
@@ -70,7 +69,7 @@ from .reuse.evolve_reuse import (
     with_attempt_recipe,
     with_result_recipe,
 )
-from .state import RunState, Version
+from .state import NO_RULES, Rulebook, RunState, Version
 from .steps import evolve_cases, evolve_repeats
 from .steps.evolve_restarts import RESTARTS
 from .steps.evolve_steps import STEPS, without_ended_waits

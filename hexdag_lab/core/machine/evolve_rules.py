@@ -8,7 +8,6 @@ from typing import Any
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.rules import with_line
 from hexdag_lab.core.runs.inputs import readers
-from hexdag_lab.core.runs.rulebook import answer_key
 from hexdag_lab.core.runs.run import NodeRecord, NodeState
 
 from . import events as ev
@@ -16,7 +15,7 @@ from .answers import fitting_answer
 from .execution.readiness import recount_upstreams, with_downs
 from .proposals import evolve_versions
 from .rules import line_to_write, rules_of_task
-from .state import RunState
+from .state import RunState, answer_key
 from .steps.evolve_restarts import only_noted
 
 #: the fields of a record that a check must leave as they were

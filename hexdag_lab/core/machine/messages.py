@@ -27,6 +27,7 @@ from hexdag_lab.core.runs.agent_calls import Call
 from hexdag_lab.core.runs.budget import Budget
 from hexdag_lab.core.runs.cases import NewCase, QueueTerms
 from hexdag_lab.core.runs.change_summary import ChangeSummary
+from hexdag_lab.core.runs.computation import RulesFile
 from hexdag_lab.core.runs.dry_run import DryRun
 from hexdag_lab.core.runs.early_stop import FirstFoldResult
 from hexdag_lab.core.runs.experiment import Evaluation, Fingerprint, RebuiltStep
@@ -38,7 +39,6 @@ from hexdag_lab.core.runs.question import Ask
 from hexdag_lab.core.runs.ratings import CaseCheck, CheckFunction, Rating
 from hexdag_lab.core.runs.region import Reach
 from hexdag_lab.core.runs.reuse import Found
-from hexdag_lab.core.runs.rulebook import RulesFile
 from hexdag_lab.core.runs.run import Bookmark, Failure, Outcome, Tried
 from hexdag_lab.core.runs.sandbox import Denial, Measure
 from hexdag_lab.core.runs.steps import StepIntent

@@ -6,14 +6,12 @@ written under, and is *marked* while the present ones differ. `rule_checks` lets
 
 from __future__ import annotations
 
-from pathlib import PurePath
-
 from hexdag_lab.core.base.secrets import masked_text
 from hexdag_lab.core.dag import deciding
 from hexdag_lab.core.dag.answer import CodeAnswer
 from hexdag_lab.core.dag.rules import changed_lines, decided_line, decided_lines, note_line, prose_of, squeezed
 from hexdag_lab.core.proposals.proposal import Proposal
-from hexdag_lab.core.runs.rulebook import TaskRules
+from hexdag_lab.core.runs.computation import TaskRules
 from hexdag_lab.core.runs.run import SETTLED
 
 from .state import RunState
@@ -38,7 +36,7 @@ def rules_of_task(state: RunState, name: str) -> TaskRules:
 
 def rules_file(state: RunState) -> str:
     """Return the name of the file; empty under `rules=None`."""
-    return PurePath(state.rulebook.path).name
+    return state.rulebook.path.rpartition("/")[2]
 
 
 def writes_rules(state: RunState) -> bool:

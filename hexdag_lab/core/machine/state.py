@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from fractions import Fraction
 from typing import NamedTuple
 
@@ -10,6 +11,7 @@ from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.persistent.heap import Heap
 from hexdag_lab.core.base.persistent.overlay import LayeredMap
 from hexdag_lab.core.base.speedups import last_answer, last_answer_to_all, wide
+from hexdag_lab.core.dag.answer import CodeAnswer, text_digest
 from hexdag_lab.core.dag.catalog import Listed
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import NodeSpec
@@ -21,12 +23,12 @@ from hexdag_lab.core.proposals.turn import Discussion
 from hexdag_lab.core.runs.agent_calls import Usage
 from hexdag_lab.core.runs.attempt import Spending
 from hexdag_lab.core.runs.budget import Budget, BudgetDay
+from hexdag_lab.core.runs.computation import TaskRules
 from hexdag_lab.core.runs.dry_run import DryRun
 from hexdag_lab.core.runs.files import Files
 from hexdag_lab.core.runs.question import Question
 from hexdag_lab.core.runs.rank import Ranks, ranked
 from hexdag_lab.core.runs.region import Reach
-from hexdag_lab.core.runs.rulebook import NO_RULES, Rulebook
 from hexdag_lab.core.runs.run import RESTING, SETTLED, Claim, NodeRecord, NodeState, RunStatus, Trial
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.votes.agent import Seat
@@ -121,6 +123,34 @@ class Ending(NamedTuple):
 
     status: RunStatus
     by: str
+
+
+class Rulebook(NamedTuple):
+    """What a run knows of the team's rules. The module `rules` explains how they are used."""
+
+    text: str = ""  #: as it was last read, with the lines that were written since
+    path: str = ""  #: of the file; empty if there is none
+    is_fork: bool = False  #: then the run writes nothing
+    unwritten: tuple[tuple[str, str], ...] = ()  #: applied proposals with the lines that the file lacks, oldest first
+    tasks: FrozenDict[TaskRules] = FrozenDict()  #: node -> the rules with which its agent's present task has begun
+    #: the nodes whose answers their agents check, each with the record to which it returns; None if that is outdated
+    checks: FrozenDict[NodeRecord | None] = FrozenDict()
+    kept: FrozenDict[TaskRules] = FrozenDict()  #: `answer_key` -> the rules under which an agent has kept that answer
+    #: agent -> its first instructions that the run knows. They count for its answers of 0.11, which record none
+    first_instructions: FrozenDict[str] = FrozenDict()
+
+    def checked(self, node: str, answer: CodeAnswer) -> CodeAnswer:
+        """Return a node's answer with the rules and instructions that it was last checked against."""
+        kept = self.kept.get(answer_key(node, answer)) if self.kept else None
+        return answer if kept is None else replace(answer, rules=kept.text, instructions=kept.instructions)
+
+
+NO_RULES = Rulebook()
+
+
+def answer_key(node: str, answer: CodeAnswer) -> str:
+    """Identify an answer as its agent has given it. A decision gives it another option, but does not change this."""
+    return text_digest("\n".join([node, answer.question, answer.notes, answer.result_digest, answer.words]))
 
 
 _PLANNING = ("plan", "message")  #: the turns in which an agent plans what a person has asked for

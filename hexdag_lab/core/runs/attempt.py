@@ -10,13 +10,12 @@ from hexdag_lab.core.base.speedups import wide
 from hexdag_lab.core.dag.changeset import Changeset
 
 from .attempt_kind import AttemptKind
-from .computation import AnswerAbove, Computation, NumberSources
+from .computation import AnswerAbove, Computation, NumberSources, TaskRules
 from .dry_run import DryRun
 from .files import LabLocation
 from .items import MapInstructions
 from .model_calls import DEFAULT_MODELS, AgentLimits, CallSettings, Models
 from .notes import NO_NOTES, NodeNotes
-from .rulebook import TaskRules
 from .run import Bookmark, Failure
 from .sandbox import Confined
 from .steps import EarlierSteps

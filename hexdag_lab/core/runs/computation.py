@@ -6,6 +6,7 @@ from hashlib import sha256
 from typing import NamedTuple, TypedDict
 
 from hexdag_lab.core.base.canon import canonical
+from hexdag_lab.core.base.codec import record
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag import deciding
 from hexdag_lab.core.dag.answer import CodeAnswer, InputMark
@@ -21,6 +22,7 @@ TRY_TOOL = "run_python"  #: the tool with which a model tries code, and the name
 OLD_TRY_TOOL = "python"
 TRY_NAMES = (TRY_TOOL, OLD_TRY_TOOL)
 PRESENT_CODE = "present_code"  #: the name of the step which runs the code that a node has already
+RULES_FILE = "HEXDAG.md"  #: has the team's rules
 TRY_SECONDS = 120.0  #: for each run of an agent's code, unless its node has a `timeout=`
 
 
@@ -41,6 +43,23 @@ class TryOutput(TypedDict):
     error: str
     seconds: float
     is_sandboxed: bool
+
+
+@record
+class RulesFile:
+    """The rules as a lab has read them."""
+
+    text: str = ""
+    path: str = ""  #: absolute; empty under `rules=None`
+
+
+class TaskRules(NamedTuple):
+    """What an agent's task is told of the rules."""
+
+    text: str = ""  #: as it was when the task began
+    version: int = 0  #: of the graph at that time
+    instructions: str | None = None  #: those of an agent that computes
+    changes: tuple[str, ...] = ()  #: if its answer is to be checked: "+ a new line", "- an old line"
 
 
 class SentBack(NamedTuple):

@@ -17,7 +17,7 @@ from hexdag_lab.core.machine.decisions import choice_of
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.trials.readings import options_for, options_in
 from hexdag_lab.core.proposals.proposal import Proposal
-from hexdag_lab.core.runs.rulebook import TaskRules
+from hexdag_lab.core.runs.computation import TaskRules
 from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.runtime.publish.run_view import RunView
 

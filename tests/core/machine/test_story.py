@@ -20,12 +20,12 @@ from hexdag_lab.core.runs.agent_calls import Call, CallOutcome
 from hexdag_lab.core.runs.budget import Budget
 from hexdag_lab.core.runs.case_runs import CaseRun
 from hexdag_lab.core.runs.cases import NewCase, QueueTerms, StageResult
+from hexdag_lab.core.runs.computation import RulesFile
 from hexdag_lab.core.runs.experiment import Control, Evaluation, ExperimentRecord
 from hexdag_lab.core.runs.items import ItemReport
 from hexdag_lab.core.runs.model_calls import CallReceipt, CallSource, Models
 from hexdag_lab.core.runs.question import Ask
 from hexdag_lab.core.runs.reuse import Made
-from hexdag_lab.core.runs.rulebook import RulesFile
 from hexdag_lab.core.runs.run import Failure, NodeState, RunStatus, Tried
 from hexdag_lab.core.runs.sandbox import Measure
 from hexdag_lab.core.runs.steps import StepIntent, StepOutcome, StepPlace

@@ -43,12 +43,11 @@ from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.machine.steps.earlier import earlier_steps
 from hexdag_lab.core.proposals.proposal import ProposalState
 from hexdag_lab.core.runs.attempt import Input, Task, content_of
-from hexdag_lab.core.runs.computation import RUNS_ANSWER
+from hexdag_lab.core.runs.computation import RUNS_ANSWER, TaskRules
 from hexdag_lab.core.runs.inputs import LOGIN
 from hexdag_lab.core.runs.items import MapInstructions
 from hexdag_lab.core.runs.model_calls import DEFAULT_MODELS, CallSettings
 from hexdag_lab.core.runs.region import Reach, regions_of
-from hexdag_lab.core.runs.rulebook import TaskRules
 from hexdag_lab.core.runs.run import NodeRecord, NodeState, RunStatus
 from hexdag_lab.core.runs.shards import SHARD_FENCES, ShardRole
 from hexdag_lab.core.runs.value import ValueRef

@@ -1,0 +1,147 @@
+"""The file with the team's rules: a lab reads it, and writes the lines that its runs have decided."""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import threading
+import time
+import warnings
+from contextlib import suppress
+from pathlib import Path
+
+from hexdag_lab.core.base.errors import HexdagError, Refused
+from hexdag_lab.core.base.secrets import masked_words
+from hexdag_lab.core.dag.rules import MAX_RULES, decided_lines, lines_that_decide, with_line
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.rules import writes_rules
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.computation import RulesFile
+
+from .connection.connection import Connection
+
+
+def read_file(path: Path | None, known_text: str) -> RulesFile:
+    """Return the rules in a file; `known_text` if it is missing. Raises `Refused` if they cannot be used."""
+    if path is None:
+        return RulesFile()
+    try:
+        with path.open(encoding="utf-8-sig") as file:
+            fcntl.flock(file, fcntl.LOCK_SH)
+            text = file.read(MAX_RULES + 1)
+    except FileNotFoundError:
+        return RulesFile(known_text, str(path))
+    except UnicodeError:
+        raise Refused(f"{path} is not in UTF-8", rule="rules", fix="save it with that encoding") from None
+    except OSError as error:
+        fix = "correct that, or open the lab with rules=None"
+        raise Refused(f"the rules in {path} cannot be read: {error.strerror}", rule="rules", fix=fix) from None
+    if len(text) > MAX_RULES:
+        fix = "shorten it, and give longer documents to a question as a Path"
+        raise Refused(f"{path} has over {MAX_RULES:,} characters, and each prompt would too", rule="rules", fix=fix)
+    for line in lines_that_decide(text):
+        if (other := decided_lines(text)[line.name, line.question]) != line.option:
+            problem = f"{path} has two lines for {line.name}, with {line.option!r} and {other!r}"
+            raise Refused(problem, rule="rules", fix="delete the one that is wrong")
+    return RulesFile(masked_words(text), str(path))
+
+
+def write_line(path: Path, line: str) -> None:
+    """Add or replace one line. The file is edited in place, so that its lock, its links and its permissions stay."""
+    with os.fdopen(os.open(path, os.O_RDWR | os.O_CREAT, 0o666), "r+b") as file:
+        fcntl.flock(file, fcntl.LOCK_EX)  # `filelock` would leave a second file in the user's folder
+        old = file.read()
+        new = with_line(old.decode(), line).encode()
+        if new != old:
+            file.seek(0)
+            file.write(new)
+            file.truncate()
+
+
+def rules_at_start(connection: Connection, inherited_text: str | None, *, has_analyst: bool) -> RulesFile | None:
+    """Return the rules with which a run starts. A fork has `inherited_text`, and keeps that if there is no file."""
+    path = connection.rules_path
+    if path is None:
+        return None if inherited_text is None else RulesFile(inherited_text)
+    try:
+        return read_file(path, inherited_text or "")
+    except Refused:
+        if has_analyst:
+            raise
+        return RulesFile(inherited_text or "")  # no agent of this run would get them
+
+
+# -- writing for a run
+
+
+def resume_writing(connection: Connection, run_id: str) -> None:
+    """Write for an attached run, if this is its own lab that was opened again."""
+    if connection.feed(run_id).state.owner == connection.owner.id and not connection.only_follows:
+        keep_writing(connection, run_id)
+
+
+def keep_writing(connection: Connection, run_id: str) -> None:
+    """Let this lab write a run's lines: those that are due, and later ones, whichever process casts the last vote."""
+    state = connection.feed(run_id).state
+    if not state.has_analyst or not _may_write(connection, state):
+        return
+    is_new = run_id not in connection.rule_writers
+    connection.rule_writers.setdefault(run_id, threading.Lock())
+    if is_new:
+        _watch(connection, run_id, state)
+    write_lines(connection, run_id)
+
+
+def _may_write(connection: Connection, state: RunState) -> bool:
+    return writes_rules(state) and state.rulebook.path == str(connection.rules_path) and not state.finished
+
+
+def _watch(connection: Connection, run_id: str, seen: RunState) -> None:
+    feed = connection.feed(run_id)
+
+    def has_news(state: RunState) -> bool:
+        return state.finished or any(line not in seen.rulebook.unwritten for line in state.rulebook.unwritten)
+
+    def write() -> None:
+        _watch(connection, run_id, feed.state)
+        with suppress(HexdagError, OSError, UnicodeError):  # its card says that it is not written, and a cell says why
+            _write_due_lines(connection, run_id)
+
+    def wake(_: object) -> None:  # on the controller's loop, which must not wait for a file
+        if connection.open and not feed.ended and not feed.state.finished:
+            threading.Thread(target=write, name="hexdag-rules", daemon=True).start()
+
+    feed.until(has_news).add_done_callback(wake)
+
+
+def write_lines(connection: Connection, run_id: str) -> None:
+    """Write the lines that are due, so that the caller finds them in the file. If that fails, they stay due."""
+    try:
+        _write_due_lines(connection, run_id)
+    except (OSError, UnicodeError) as error:
+        cause = error.strerror if isinstance(error, OSError) else "it is not in UTF-8"
+        lines = ", ".join(repr(line) for _, line in connection.feed(run_id).state.rulebook.unwritten)
+        text = f"{connection.rules_path} cannot be written ({cause}), so it lacks {lines}"
+        if text not in connection.warnings_given:
+            connection.warnings_given.add(text)
+            warnings.warn(f"{text}; correct that, and run a question's cell or attach the run again", stacklevel=3)
+
+
+def _write_due_lines(connection: Connection, run_id: str) -> None:
+    lock, path = connection.rule_writers.get(run_id), connection.rules_path
+    if lock is None or path is None:
+        return
+    with lock:
+        state = connection.feed(run_id).state
+        for proposal, line in state.rulebook.unwritten if connection.open and _may_write(connection, state) else ():
+            masked_line = masked_words(line)
+            write_line(path, masked_line)
+            send_and_see(
+                connection, run_id, ms.NoteRuleWritten(time.time(), connection.owner.id, proposal, masked_line)
+            )
+
+
+def send_and_see(connection: Connection, run_id: str, message: ms.Message) -> None:
+    """Send a command, and wait until this process sees its events."""
+    seq = connection.command(run_id, message)
+    connection.feed(run_id).wait(lambda state: state.seq >= seq, 30)
