@@ -132,8 +132,8 @@ def script(sales: pd.DataFrame, returns: pd.DataFrame) -> Script:
     table = variables["drop"](sales, returns)["table"]
     falls = -table["change"]
     words = (
-        f"**Refunds in the South caused the fall.** Net revenue fell by €{falls['all']:,} from February to March, or "
-        f"{100 * falls['all'] / table['february']['all']:.1f} %. The South lost €{falls['South']:,}, while its refunds "
+        f"**Refunds in the South caused the fall.** Net revenue fell by €{falls['all']:,} from February to March. "
+        f"The South lost €{falls['South']:,}, while its refunds "
         f"rose by €{-table['from_refunds']['South']:,}. North and West hardly moved."
     )
     analyst = in_turn(

@@ -79,7 +79,7 @@ def test_the_owner_is_told_where_to_read_a_hidden_answer(lab, serve):
     [advice] = [note for note in answer_notes(run.state, proposal, "dana") if "run." in note]
 
     answer = eval(advice[advice.index("run.") :], {"run": run})
-    assert (answer.words, answer.result) == ("Times 7.", 42)
+    assert (answer.words, answer.result) == ("Scaled x7.", 42)
     assert advice not in answer_notes(run.state, proposal, "reviewer")
 
 

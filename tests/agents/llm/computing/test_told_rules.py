@@ -61,7 +61,7 @@ def check_answer(serve, rules, *replies, **options):
         lab.add_agent(
             hx.LLMAgent("analyst", "scripted", url=analyst.url, python=True, instructions=NEW_RULE, **options)
         )
-        words = run.explanation("answer", fresh=True)
+        words = run.explanation("answer", fresh=True, timeout=60)
         return (run.wait(60)["answer"], words), analyst.asked, reviewer.asked
 
 

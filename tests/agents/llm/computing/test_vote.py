@@ -71,7 +71,7 @@ def test_a_function_sees_the_answer_to_a_docstring(lab, serve):
     lab.add_agent(hx.Agent("auditor", vote=vote))
     run = lab.start(hx.Dag.of(sales, answer))
     results_of(run)
-    assert answers_of(run)[0].tally.ballots[0].reason == "Count the units. Times 1. 6 True"
+    assert answers_of(run)[0].tally.ballots[0].reason == "Count the units. Scaled x1. 6 True"
 
 
 @under("pair")

@@ -10,7 +10,7 @@ PATIENCE = 120
 
 def total_times(factor):
     """A try and the reply after it: one answer, whose result is 6 times `factor`."""
-    return python(f"def answer(sales):\n    return int(sales['units'].sum()) * {factor}\n"), f"Times {factor}."
+    return python(f"def answer(sales):\n    return int(sales['units'].sum()) * {factor}\n"), f"Scaled x{factor}."
 
 
 def voter(name, *ballots, **options):
