@@ -8,6 +8,7 @@ from typing import Any
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.rules import with_line
 from hexdag_lab.core.runs.inputs import readers
+from hexdag_lab.core.runs.reuse import Reuse
 from hexdag_lab.core.runs.run import NodeRecord, NodeState
 
 from . import events as ev
@@ -21,7 +22,7 @@ from .steps.evolve_restarts import only_noted
 #: the fields of a record that a check must leave as they were
 _OUTCOME = (
     "state", "why", "result", "preview", "output", "files", "changed_file", "stale", "seconds", "version", "reuse",
-    "worker", "code", "calls", "had_result",
+    "worker", "code", "calls", "had_result", "notes",
 )  # fmt: skip
 
 
@@ -74,10 +75,11 @@ def _check_ended(state: RunState, event: ev.AnswerCheckEnded) -> RunState:
     return _with_new_task(state._replace(left=state.left - 1), name, **outcome)
 
 
-def _with_new_task(state: RunState, name: str, **fields: Any) -> RunState:
+def _with_new_task(state: RunState, name: str, /, **fields: Any) -> RunState:
     """Return the state in which nothing is left of a node's last attempt. It waits, unless `fields` say otherwise."""
     record = evolve_versions.untried(state.nodes[name])
     notes = record.notes._replace(is_outdated=True)
+    record = record._replace(reuse=Reuse(made=record.reuse.made))
     record = record._replace(
         state=NodeState.WAITING, submitted=False, result=None, failure=None, decision=None, waits_for="", notes=notes
     )
