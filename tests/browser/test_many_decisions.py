@@ -337,6 +337,19 @@ def test_a_call_that_arrives_after_a_decision_by_key_leaves_the_keyboard_to_the_
     assert [call.state for call in lab.inbox()] == ["OPEN"]
 
 
+def test_a_word_for_the_search_decides_nothing_after_a_slash_outside_the_graph_or_after_escape(lab, address, pages):
+    start(lab, edition("Dutch", is_long=False))
+    page = pages.open(address, **LAPTOP)
+    button(page, "Approve").wait_for(timeout=90_000)
+    button(page, "Search nodes").wait_for()
+    page.keyboard.type("/banana")
+    expect(page.locator("input:focus")).to_have_value("banana")
+    page.keyboard.press("Escape")
+    page.keyboard.type("carrot")
+    expect(page.locator(".boxes :focus")).to_have_count(1)
+    assert [call.state for call in lab.inbox()] == ["OPEN"]
+
+
 def test_each_button_of_a_list_of_calls_names_those_that_it_decides(lab, address, pages):
     start(lab, *map(edition, LANGUAGES))
     calls = list(requests(lab, 3))

@@ -175,6 +175,15 @@ function Pages({ bench, View }) {
 const CHOICES = { a: "approve", r: "reject", c: "request_changes", Enter: "open" };
 const FIELDS = "input:not([type=checkbox]), textarea";
 
+// The graph hears "/" only while it has the focus. Elsewhere, the letters of the word that follows would be shortcuts.
+function openSearch(event, scope) {
+  const search = [...scope.querySelectorAll("button.box-search, .box-search input")].find((one) => one.checkVisibility());
+  if (!search) return;
+  event.preventDefault();
+  search.focus();
+  search.click();
+}
+
 function pressed(event, root, bench) {
   const at = root.activeElement;
   // A field goes with its card when a colleague decides that. The rest of the sentence must not vote on another card.
@@ -185,9 +194,11 @@ function pressed(event, root, bench) {
   if (!mayVote && !at?.closest(".decision-list .card")) return;
   if (!bench.keys || (!mayVote && event.key === "a") || event.ctrlKey || event.metaKey || event.altKey || event.defaultPrevented) return;
   if (at?.matches("input:not([type=checkbox]), select, textarea, canvas, .talk *, .cases *, .item-table:has(.case-stages) *, .call-editor, .call-editor *")) return;
+  if (event.key === "/") return void openSearch(event, at?.closest(".card:has(.box-search)") ?? root);
   const cards = [...root.querySelectorAll(".card[data-proposal], .review[data-proposal]")].filter((one) => one.checkVisibility()), card = at?.closest(".card") ?? cards[0];
   const step = { j: 1, n: 1, k: -1, p: -1 }[event.key], choice = CHOICES[event.key];
   if (!card || (!step && !choice) || (event.key === "Enter" && at !== card)) return;
+  if (choice && at?.closest(".boxes")) return; // Escape leads from the search to the graph, where the next word must not vote
   event.preventDefault();
   if (step) {
     const next = at?.closest(".card") ? cards[(cards.indexOf(card) + step + cards.length) % cards.length] : card;
