@@ -5,7 +5,7 @@
 - The states that a node saves at its safe points advance by one step each, on whatever worker.
 - A node has one accepted result, unless an event in between re-opened it.
 - A reused result was accepted before for the same code and inputs, from a node that permits it. A study's
-  result was made by the node's code, of the accepted results.
+  result was made by the node's code, of the accepted results. One that a person keeps was the node's own, and is stale.
 - No change lost much more work of running nodes than its voters were shown.
 - No node is submitted below one that an agent holds, unless a proposal waits for nodes.
 """
@@ -87,6 +87,8 @@ class _WorldAudit:
         self.void: set[str] = set()
         self.began: dict[str, float] = {}
         self.shown: dict[str | None, float] = {}
+        self.own_results: set[tuple[str, str]] = set()
+        self.keeping: set[str] = set()
 
     def walk(self, events: Iterable[ev.AnyEvent]) -> Iterator[str]:  # noqa: C901
         seq = 0
@@ -123,6 +125,11 @@ class _WorldAudit:
                 case ev.NodeSucceeded():
                     yield from self._succeeded(event)
                     self.accepted[event.node] = (event.fence, event.result.sha256)
+                    self.own_results.add((event.node, event.result.sha256))
+                case ev.NoteMissed() if event.result is not None:
+                    self.own_results.add((event.node, event.result.sha256))
+                case ev.QuestionAnswered() if event.value == '"keep its result"':
+                    self.keeping.add(event.node)
                 case ev.NodeReused():
                     yield from self._reused(event)
                     self.accepted[event.node] = (self.fences.get(event.node, 0), event.made.result.sha256)
@@ -214,6 +221,11 @@ class _WorldAudit:
         name, spec = event.node, self.dag.nodes[event.node]
         if name in self.accepted:
             yield f"{name} has a result, and was given another one"
+        if name in self.keeping:
+            self.keeping.remove(name)
+            if (name, event.made.result.sha256) not in self.own_results or not event.stale:
+                yield f"{name} has kept a result that it never had, or that is not marked as stale"
+            return
         if event.why.startswith("tried by"):
             yield from self._made_of(name, self.notes[event.made.result.sha256], "its result in the trial")
             return
