@@ -43,7 +43,7 @@ def analyst(prompt):
 
 @pytest.fixture
 def ask(notebook, team):  # noqa: F811
-    """Runs cells in a new kernel, waits, and returns the run. Every state of its journal has to be sound."""
+    """Runs cells in a new kernel, waits, and returns the run. Its states around a check have to be sound."""
     team.analyst._script = analyst
 
     def run_all(*cells, lab="", live="", pool="inline"):
@@ -57,7 +57,7 @@ def ask(notebook, team):  # noqa: F811
     state = RunState()
     for event in notebook.get("run").feed.events[:]:
         state = evolve(state, event)
-        if event.kind in ("AnswerCheckBegan", "AnswerCheckEnded", "RunFinished"):
+        if event.kind in ("RunWoken", "AnswerCheckEnded", "RunFinished"):
             assert violations(state) == []
 
 
