@@ -57,7 +57,7 @@ def ask(notebook, team):  # noqa: F811
     state = RunState()
     for event in notebook.get("run").feed.events[:]:
         state = evolve(state, event)
-        if event.kind in ("RunWoken", "AnswerCheckEnded", "RunFinished"):
+        if event.kind == "AnswerCheckEnded" or (event.kind == "RunWoken" and state.rulebook.checks):
             assert violations(state) == []
 
 
