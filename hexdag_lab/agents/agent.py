@@ -188,7 +188,7 @@ class Agent:
     def __eq__(self, other: object) -> bool:
         """An agent is equal to agents with the same name, and to the name itself."""
         if isinstance(other, Agent | str):
-            return self.id == name_of(other)
+            return self.id == (other.id if isinstance(other, Agent) else other)
         return NotImplemented
 
     def __hash__(self) -> int:
