@@ -86,7 +86,7 @@ if TYPE_CHECKING:
     from .worker.databases.database import Database
     from .worker.sandbox.taken_code import plain_result
 
-__version__ = "0.11.0"
+__version__ = "0.12.0"
 
 __all__ = [
     "Agent",

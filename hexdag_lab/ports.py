@@ -98,6 +98,11 @@ class Durability(NamedTuple):
 class Limits(NamedTuple):
     """The size limits of a store. None means no limit.
 
+    The leader moves a run's old events to the blobs, about 10,000 at a time:
+
+    - The list of these blobs has to fit into one value of the store. That allows about 20 million events of one run on
+      Consul, 80 million on etcd, and billions on SQLite or Redis. Later events stay in the store, and the run goes on.
+
     Attributes:
         value: The bytes of one value or row.
         commit: The bytes of all values and rows of one commit.

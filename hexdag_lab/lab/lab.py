@@ -423,6 +423,13 @@ class Lab:
         another live run has paid for since the lab was opened. A cell's output is cut if it is very long, and its
         widgets appear as text.
 
+        In a copied notebook, each question starts with the original's code, and follows no later correction:
+
+        - If that code fails, a node above gives other columns, or the original has yet to answer a note, the agent is
+          asked, and gets the code and the notes.
+        - An answer is not copied if nobody has reviewed it and your lab has a reviewer, or if `preview=False` hides it
+          and would not hide the copy.
+
         Args:
             run_id: The run's name. Defaults to the name of the notebook.
             **start: Arguments of `Lab.start`. `inputs` replace those of an earlier session. Another `goal`,
@@ -514,6 +521,58 @@ class Lab:
 
         Example:
             >>> desk = lab.queue("desk", hx.Dag.of(tickets, triage, solve, reply), every=60)
+
+        Notes:
+            A cache or a counter in your modules is no part of a version:
+
+            - The lab recognizes the usual forms, such as an empty `_cache` dict that one function fills. Anything else
+              counts as a setting. So does a cache or a counter that you change yourself, as with
+              `agency._cache.clear()` or `get_settings().dry_run = True`, until you restart the kernel.
+            - The lab's workers fill their own caches and counters, although the diff of a changed node may list yours.
+              On the inline pool, cases may share yours.
+            - To keep any other value out of a version, let a function of your module hold it with `functools.cache`.
+              For example, replace `history = []` with `@functools.cache` above `def history(): return []`, and write
+              `history().append(…)` in the module. Each process then has its own list. This also helps outside queues,
+              where a changed cache or counter makes the nodes that use it outdated.
+
+            On the order of cells:
+
+            - Running a cell again, in another order or after a restart is no edit, so `lab.queue` proposes nothing.
+              Neither is trying a LangGraph graph, which fills its `InMemorySaver`.
+            - The order counts where it changes an object: two functions with `@agent.instructions` make another prompt
+              if they swap places, or if one runs twice.
+
+            With colleagues:
+
+            - Add a colleague with `lab.add_agent(hx.HumanAgent("ben"))` before their `hx.Lab(owner="ben")` proposes
+              anything. Their first call counts code that no version has had as an edit of the running one, so begin
+              with a copy of `desk.code()`.
+            - *Take this version* and `pull` also write an edit of a global agent or of its tools. A warning names an
+              edit that they cannot write; copy it from `desk.code()` then.
+
+            On settings:
+
+            - Another working directory counts as a changed setting, but a project that has moved does not.
+            - A setting that cannot be copied is not proposed. It causes a warning, and belongs in `setup=`.
+            - The inline pool shares libraries and the environment with your program, so new cases wait while those
+              differ. A case that is running or asking can see your change.
+            - On your own cluster, a module changes only with the nodes that use it.
+
+            When a key has changed:
+
+            - A running action, or a stage with `effects=True`, ends with the old key. While an action waits for an
+              approval inside it, its worker keeps the old key.
+            - A variable is a key if its name says so, as `…_API_KEY` and `…_TOKEN` do. Any other `…_KEY` needs 16
+              characters with a digit or a space, and a name unlike `SORT_KEY`.
+
+            After a project has moved, this call gives the new path to the nodes that differ only in it:
+
+            - The working directory, `sys.path`, and the files of your modules follow at once.
+            - A node that you have also edited, an earlier version's own code, an input and a parameter keep the old
+              path. `lab.queue` proposes the present code and inputs.
+            - A node whose running version your file lacks, as after a revert, keeps the old path, and `lab.queue`
+              warns. Take that version with `desk.pull(FILE)`, and run the file.
+            - A path that is written out, such as `"/srv/desk/ledger"`, stays as it is.
         """
         connection = self._connection
         state = self._state_of_queue(name, dag)
@@ -781,6 +840,9 @@ class Lab:
         It replaces an agent of the same name. Attempts that have begun end with the earlier agent, and a warning names
         them if the two differ. After a restart, add your agents before you call `attach` or `live`.
 
+        If you add an `LLMAgent` again, its tasks keep their conversations, actions and open requests, even if it now
+        has other tools, instructions or another model. To begin afresh, call `Run.rerun`.
+
         Args:
             agent: An `Agent`, a `HumanAgent` or an `LLMAgent`.
             past: Whether it first gets the earlier events of these runs, in order. `context.past` is true for them.
@@ -841,6 +903,10 @@ class Lab:
         - Of a number, a boolean, None or the answer to an `hx.question`: the value.
         - Of the numbers in a dict: the metrics, and those with a common name such as "rmse". If the dict has only
           numbers, also those whose keys appear in the node's code.
+
+        If the assistant is to work unattended in a study, open that study before it connects. Hosts such as Codex ask
+        you before each call that runs code, unless the tool is marked as harmless. The server marks it so only while
+        all of the assistant's studies have a sandbox without network.
 
         Args:
             agent: The name that it gets in this lab.
@@ -1016,6 +1082,12 @@ class Lab:
         This covers the runs that this process leads, or has started or attached, until the lab is closed. No run waits
         for a notice.
 
+        For a queue:
+
+        - A person gets at most one reminder and one notice of failed cases in an hour. What happens in that hour is
+          told when it ends, unless it is decided or retried by then. The store remembers what was sent, so a restart
+          repeats neither, nor a notice of "worse".
+
         Args:
             where: An Apprise URL, such as "slack://…" or "mailto://…", or a `Webhook`.
             to: Send only the notices for this person.
@@ -1128,6 +1200,14 @@ class Lab:
 
     def close(self, wait: bool = _WAIT_FOR_RESULTS) -> None:
         """Close this lab, and end everything that it started. Unfinished runs can be attached again.
+
+        In a planned stop:
+
+        - An action that waits for an approval inside it is not waited for, and counts as cut off.
+        - If the store is down, outcomes are recorded if it comes back within the minute. Otherwise those actions count
+          as cut off.
+        - If all processes get the signal, the lab's own workers finish their actions too. A program that a tool has
+          started does not.
 
         Args:
             wait: Whether to wait until large results and slow previews are written. If not, or after Ctrl-C, the

@@ -372,6 +372,36 @@ class ProposalHandle(ProposalView):
         Example:
             >>> p.vote("dana", "approve", "cheap enough")
             >>> call.vote("dana", "approve", arguments={"amount": 450})
+
+        Notes:
+            When you correct the call of a tool:
+
+            - An argument cannot be changed if it has a masked secret, or a function in its annotation, such as an
+              `AfterValidator`.
+            - The vote signs the new values. The step has `arguments` as they ran and `proposed_arguments`, and the
+              audit shows both.
+            - A replay keeps the correction, and so do "run it again" and a harmless repeat, as of a PUT that got HTTP
+              500.
+            - If the call has had no effect (it got a 4xx or a 503, could not connect, or sent no write) and is tried
+              again, a person is asked again, because the new try has the uncorrected values. So it is if a model
+              repeats the call in other words.
+
+            How long a vote on a call holds:
+
+            - If an approved try may have acted, and a message or an edit has come since, you are first asked whether it
+              was done, even if the tool is idempotent. The question shows the message. "Run it again" then needs a new
+              vote, and keeps the idempotency key.
+            - A rejected call that comes again in a loop, with `retries=` or after a restart gets the same no.
+            - If it comes again after a retry, a rerun or a move, or its caller tries again after it has read a later
+              message or note, it is put to the vote with that no on its card, even if the new code would not ask. A
+              call that is only replayed after a note keeps its no.
+            - If a no has led to an action, such as a mail that asks for a photo, a retry or a move replays both.
+
+            When only people decide a call:
+
+            - The agents' part of the policy drops out, and the rest stays. `Owners({"*": "checker"}) & Owners({"*":
+              "lena"})` still needs Lena, also if the checker abstains. A quorum shrinks to the number of people who can
+              vote, and one of them must say yes. If the policy has only agents, any person decides.
         """
         message = self._ballot(
             by,

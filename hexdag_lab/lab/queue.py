@@ -79,6 +79,32 @@ class Queue(Run):
         >>> desk.add({"T1": "My lamp arrived broken"})
         >>> desk.wait()
         >>> desk.cases["T1"].results["reply"]
+
+    Notes:
+        On its budget:
+
+        - The budget compares the sum of the stages' `cost=` with that of their calls, over all cases, so it counts less
+          if only some cases exceed `cost=`. An `LLMAgent`'s own `cost=` and `tokens=` hold for the queue's whole life.
+        - Once a case is done, the queue begins only as many as its money is likely to finish, and always at least one.
+          Its request for money stays open until it is decided, or until midnight renews a daily budget.
+
+        For its agents:
+
+        - An `LLMAgent` with `proposes={"NodeFailed"}` is asked when a case fails on the newest version, unless it has
+          an open proposal.
+        - `holds=` and `watches=` do not apply to stages, and give a warning. Over MCP, an assistant sees a stage's
+          counts and errors, and can retry cases if it is an orchestrator.
+
+        Further limits:
+
+        - While the store is full or unreachable, cases wait and `add` raises. After five minutes, a tool call that
+          cannot be recorded raises too. A case whose result finds no room fails. `retry` repeats no action of these
+          cases.
+        - `prune` and `hexdag-lab gc` never drop a key, a case's value or results, or a shared result that an open case
+          needs.
+        - A case keeps its place in `concurrency` while it waits for a retry, but not while it waits for money.
+        - Up to 100 asking cases wait in place on each worker. Beyond that, or when the worker is needed, a case starts
+          its stage again after the decision. Its steps are replayed, but unmarked code runs again.
     """
 
     cell_status: CellStatus | None = None  #: :meta private:
@@ -95,6 +121,17 @@ class Queue(Run):
 
         If a known key has another value, a case takes it if it has not begun, or has failed before any action. Any
         other is flagged, with a warning. A record that the queue has under another `key` is left out, with a warning.
+
+        With `group=`:
+
+        - If the field is None or empty, the case stands alone. Its `receive` needs `seconds`, and returns None after
+          them.
+        - If the field is missing, `add` refuses, and adds no case. A poll fails only that case. Once the source is
+          mended, it gets its group; retry it. If another case of that group is under way, a retry may have to wait for
+          its end.
+        - A waiting case that comes again with another value takes that value, and stays in its group.
+        - If the queue already has cases, `group=` holds for those that are added afterwards. It cannot be changed
+          later.
 
         Args:
             cases: A dict by key; or with `key`, records or a table.
@@ -131,6 +168,14 @@ class Queue(Run):
         via: str = "",
     ) -> None:
         """Say whether a case went well. This replaces its earlier rating, and proposals are tested against it.
+
+        In the test of a proposal:
+
+        - If the agent has no actions, "good" expects the same results. A summary that now names other numbers or
+          addresses is not checked, and is yours to read.
+        - The values in `expect` must match exactly, and numbers by their value: `45` and `Decimal("45")` match a call's
+          `Decimal("45.00")`. A case is not checked if its tool or stage was renamed, and is wrong if a stage has
+          stopped using its tools.
 
         Args:
             key: The key of the case.
@@ -170,6 +215,10 @@ class Queue(Run):
 
         The present `policy` decides this as if it touched every node. It also needs the yes of the owner, or of a
         person who decides calls now. Open requests then go to the new deciders, and those who lose a say get a notice.
+
+        Open requests keep their ids. Earlier votes on them no longer count, a deadline starts again, and a call that is
+        approved already runs. A `catalog` is stored with its code, and a model is offered only its operations, whatever
+        the lab's catalog has.
 
         Args:
             policy: Whose votes decide a change.
@@ -213,6 +262,18 @@ class Queue(Run):
 
         Raises:
             Refused: If the source is an input.
+
+        Notes:
+            These rules hold for every poll:
+
+            - Polls never overlap or pile up, because `every` counts from the end of the last one.
+            - If the source calls tools or models, each poll calls them again. Only the actions of a failed poll are
+              replayed.
+            - The nodes above the source keep their results, unless they have failed. So fetch the cases in the source
+              itself.
+            - A source's result is that of its last poll, in every process. There is none during a poll, or after a
+              failed one. The lab stores one copy, and deletes the one before. Without that copy, as for `desk.at(…)`,
+              you get a warning and the listed cases' own values.
         """
         self._connection.command(self.id, ms.Poll(time.time(), self._connection.owner.id))
 

@@ -325,7 +325,17 @@ class Run:
 
     @property
     def dry_run(self) -> bool:
-        """Whether it only lists its actions: see `Lab.start`."""
+        """Whether it only lists its actions: see `Lab.start`.
+
+        In a dry run:
+
+        - A thread or a task that the node starts follows the rules of its node for as long as it lives, so do not share
+          such a thread between a dry run and a real one.
+        - A Python process that the node starts, or a job that it gives to a process pool, runs no action. Its actions
+          are listed when the node or item ends. In a separate program, requests are guarded once it has marked a tool.
+        - A framework's background export of traces does not fail an item. The traces may be dropped, with a warning,
+          unless their host is in `allow=`. To be sure that none is sent, turn tracing off.
+        """
         return self.feed.state.dry_run is not None
 
     @property
@@ -670,6 +680,19 @@ class Run:
 
         Raises:
             Refused: Outside of a notebook, or if the run follows another notebook.
+
+        Notes:
+            In rarer cases:
+
+            - If you rename a function or delete its cell, the old node stays until `run.remove`. If it calls a model,
+              edits above it no longer run it. Its answers are not replayed under the new name.
+            - If you call `lab.live()` with another name, this run goes on following the cells until `run.unfollow()`,
+              so each node runs twice. The call warns of that, and is refused if a node has called an action.
+            - If an agent's tools read a value that no text shows, such as a table or a password, running the cells in
+              another order counts as an edit.
+            - If a provider has refused a failed node's last call, a changed constant does not restart it. It waits for
+              `run.retry()`, so that you can finish correcting the key.
+            - If you modify an input of over 1 MB in place, that is noticed only when a cell names it.
         """
         queue_refusals.refuse_in_queue(self.state, "follow")
         check_other_followers(self._connection, self.id, is_dry_run=self.dry_run)
@@ -756,6 +779,8 @@ class Run:
         Running nodes finish with the old code. Failed ones run again, even if the code is the same. A finished node
         keeps its result, which is then stale. The run's catalog gets the new code too, as do open proposals and nodes
         that are added during the vote.
+
+        In a queue, an agent's reload that changes the catalog needs a person's yes.
 
         Args:
             fn: The function as it is now.
@@ -1267,6 +1292,8 @@ class Run:
 
         No node runs again, except for results that were pruned, or only in the memory of workers.
 
+        If a node has gained an input while the revert waited for its vote, its restored result is stale.
+
         Args:
             to: The number of the version.
             by: The proposer. Defaults to the lab's owner.
@@ -1367,6 +1394,10 @@ class Run:
         items again. The node's own agent has no vote on the note.
 
         If the node is not in the graph yet, this waits for the planners and for the agents' votes on their plan.
+
+        Your own code may take another way when a note starts it again. `wait()` warns if it then ends without an action
+        that it had begun. The form for a note names such nodes before you send it. Planners read the notes, and the
+        reasons for which people have rejected calls.
 
         Args:
             node: The node's name or function.
@@ -1503,6 +1534,8 @@ class Run:
     ) -> proposal_api.ProposalHandle:
         """Propose to end the run now. Finished results stay.
 
+        While the owner's cancel is open, it comes first in every inbox, and approved calls still run.
+
         Args:
             by: The proposer. Defaults to the lab's owner.
             reason: Why the run should end.
@@ -1561,6 +1594,9 @@ class Run:
         It inherits all actions that this run has taken, even after the point of the fork, and no answer or vote.
         A call that a person has rejected here goes to a person there.
         Open proposals and holds stay behind, and a warning names them.
+
+        A fork with `inputs=` asks a planner only after a failure or an unmet check. It inherits the run's actions, so a
+        person decides before a node acts again.
 
         Args:
             at: Start from the state after this event. Any other value is taken as `change`.
@@ -1662,6 +1698,9 @@ class Run:
 
     def trace(self, provider: TracerProvider | None = None) -> Callable[[], None]:
         """Make OpenTelemetry spans of the run's past and future: attempts, proposals and votes.
+
+        A model call has the `gen_ai.` attributes and `hexdag.cost`, but no prompt or answer. A tool's span is
+        `execute_tool NAME`, without arguments or result. Both have the agent's name as `gen_ai.agent.name`.
 
         Args:
             provider: Defaults to the tracer provider of this process.
@@ -1810,6 +1849,8 @@ class Run:
 
         Only the functions, helpers, constants, imports and values concerned are changed. Your own edits stay. A
         warning names what cannot be written, such as a value that was set by hand.
+
+        A node with a secret, a closure over data or a computed name is skipped with a warning.
 
         Args:
             path: A `.py` file, a notebook, or a folder of modules. A file includes the modules that it imports.

@@ -42,6 +42,45 @@ class ProposalTest:
     Example:
         >>> test = p.test(cases=30)
         >>> test.fixed, test.broken, test.verdict
+
+    Notes:
+        What the cases see:
+
+        - A lookup whose code the proposal changes runs on both sides. One that only has other data, such as an edited
+          dict, gets its recorded result.
+        - The agent gets a recorded correction or rejection again, if the call still needs a vote. Unless the case is
+          rated as good, the test goes by what the agent asked for.
+        - A case gets its `ctx.earlier`, and its recorded messages and silences at once, in their order. One that calls
+          `receive` more often than it did is not checked. No real group changes.
+        - Each side runs its own version of a tool, with its own `dry_run=`. So approve a new stand-in first, and then
+          test the change that needs it.
+        - An `approve=` may also read a file or the clock, which no proposal shows. So each test also compares its calls
+          with the real ones, unless an approved change has touched a rule since their case ran.
+
+        What it costs:
+
+        - You can fund a test if your `desk.raise_budget` of that amount would need nobody else's vote, as for the owner
+          under the default policy. Otherwise `budget=` can only lower the test's limit, so ask with
+          `desk.raise_budget(cost=50)` first.
+        - If the money may not be enough, you get a warning that names a budget. The rated cases run first, and the next
+          test runs only those that were not checked.
+        - Without `budget=`, a test is also limited to eight times what its cases have cost, and at least $5. Without a
+          queue's budget, that counts only models with a known price.
+        - An edit that changes no request, such as one of the parsing, is free on the cases that the current prompts and
+          models have handled. An older case has no recorded answers to today's requests, so both sides ask the model,
+          and pay for it.
+        - After a restart, only the runs that were under way start over. A queue keeps its last ten tests, and those of
+          open proposals.
+
+        After the test:
+
+        - A test is `outdated` once another change gives the queue a new version. If only a rating or a test function
+          has changed, the card says so, and `p.test()` runs the affected cases again.
+        - An `LLMAgent` gets the counts in its prompt, or is told that there is no test. With a stage in `reads=`, it
+          also sees the broken cases on both sides.
+
+        The guard against writing requests follows a case into its threads, tasks and thread pools, and through a
+        `queue.Queue` into a library's background thread.
     """
 
     def __init__(self, connection: Connection, run_id: str, id_: str, card: object) -> None:

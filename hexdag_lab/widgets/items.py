@@ -36,6 +36,12 @@ class Items(RunComponent):
     - For a CSV file of over 50 MB, it names the command that writes the file.
     - A saved report has only the previews of the first 20 items.
 
+    In a CSV file:
+
+    - Secrets are masked, but plain words stay, as in `has_password="yes"` or `credentials="MD, PhD"`, except under a
+      name such as `password` or `api_key`.
+    - In a dry run, the column `actions` is named `planned_actions`, and the file also has `dry_run` and `refused`.
+
     Args:
         run: The run to show.
         node: A map or its name, or a reference such as `waves.param.selected`. By default, the run's first map.

@@ -108,6 +108,15 @@ class Calls(RunComponent):
 class Findings(RunComponent):
     """What a run's tasks have found: the final answer, people's noes, and each task's result, with a search.
 
+    Limits:
+
+    - If a result has more than 8 MB, holds objects of your own classes, or is a pickle that an agent's code may have
+      made, the finding has only its preview.
+    - *Save as CSV* saves up to two million cells. A text that a spreadsheet would run as a formula gets an apostrophe,
+      and keys are masked.
+    - The search covers only what is shown of a result that has more than 200 MB, holds objects of your own classes, or
+      has a `preview=` function.
+
     Args:
         run: The run to show. Its tasks may come later.
         **params: Panel's parameters.

@@ -228,6 +228,10 @@ class RunContext:
 
         In a case of a queue, it is also the same after a backup is restored, and in a copy of the project.
 
+        There it is a hash of the queue's origin, the case's key, the stage, the tool, and how many
+        calls of that tool came before. The keys of a source node and of other runs are random. A call whose random key
+        release 0.8 has stored keeps that key.
+
         Raises:
             HexdagError: Outside of a function that is marked with `tool`.
         """
@@ -469,6 +473,25 @@ class RunContext:
 
         Example:
             >>> reply = hx.context().receive(timedelta(days=3))
+
+        Notes:
+            On deadlines:
+
+            - A message that is there when the case goes on beats the deadline. In a queue with a source, even a
+              deadline in the past waits for a poll.
+            - If now plus `seconds` is within five seconds of the call's last deadline, that deadline stays. So
+              `receive(due - now)` keeps its date through a restart or a move.
+
+            When a case that listens starts again:
+
+            - After `Queue.retry`, it waits again where it got None after its last action, and with `where` also after
+              its last message. The present `seconds` count from each first call, unless they lead to the same date.
+            - The loss of its worker is not counted against it.
+            - If you move a case to code that rewords a mail which it has sent, the lab asks whether that was done. It
+              may also ask about the next mail of that tool, such as a reminder; approve that one, since it is new.
+            - A case that is done without having read one of its messages again, because its new code calls `receive`
+              less often, is flagged.
+            - The answers of `where` are replayed, so it should only read the message, and not act.
         """
         return receiving.receive(
             self._scope_here(), receiving.checked_seconds(seconds), dry_run, receiving.checked_filter(where)

@@ -34,8 +34,8 @@ PAGES = sorted([*ROOT.glob("*.md"), *JUDGE.glob("*.md"), BENCHMARKS, *MANUAL])
 RUNNABLE = [ROOT / "README.md", *(page for page in MANUAL if "```python" in page.read_text("utf-8"))]
 #: these take long, as pages go
 LONG = {"check.md", "clusters.md", "quickstart.md", "service.md", "stores.md", "studies.md"}
-#: Words, as `wc -w` counts them. The pages of the first week have their own limit, so that others cannot squeeze them.
-MAX_FIRST_WEEK_WORDS, MAX_OTHER_WORDS = 18_434, 67_551
+#: Words, as `wc -w` counts them. The first week is a part of the manual, with a limit of its own to keep it a guide.
+MAX_WORDS = {"manual": 72_000, "first week": 19_000, "judge": 9_994, "changelog": 3_500, "readme": 1_200}
 ARCHITECTURE = ROOT / "docs" / "architecture.md"
 JUDGE_ARCHITECTURE = JUDGE / "docs" / "architecture.md"
 NAMED = [ARCHITECTURE, JUDGE_ARCHITECTURE, ROOT / "CONTRIBUTING.md", ROOT / "tests" / "README.md"]
@@ -94,12 +94,18 @@ def first_week_pages() -> set[str]:
     return set(re.findall(r"\]\(([\w-]+\.md)\)", section))
 
 
-def test_the_manual_keeps_to_its_limit_of_words() -> None:
-    words = {name(page): len(page.read_text("utf-8").split()) for page in MANUAL if page != JUDGE_BENCHMARKS}
-    first_week = sum(words[f"docs/{page}"] for page in first_week_pages())
+@pytest.mark.parametrize("part", MAX_WORDS)
+def test_the_manual_keeps_to_its_limit_of_words(part: str) -> None:
+    pages = {
+        "manual": [page for page in MANUAL if page not in JUDGE_MANUAL],
+        "first week": [ROOT / "docs" / page for page in first_week_pages()],
+        "judge": [page for page in JUDGE_MANUAL if page != JUDGE_BENCHMARKS],
+        "changelog": [ROOT / "CHANGELOG.md"],
+        "readme": [ROOT / "README.md"],
+    }[part]
+    words = sum(len(page.read_text("utf-8").split()) for page in pages)
     fix = "cut what stands twice, or move a rare rule into a docstring; see docs/writing.md"
-    assert first_week <= MAX_FIRST_WEEK_WORDS, fix
-    assert sum(words.values()) - first_week <= MAX_OTHER_WORDS, fix
+    assert 0 < words <= MAX_WORDS[part], fix
 
 
 @pytest.mark.parametrize("page", MANUAL, ids=name)

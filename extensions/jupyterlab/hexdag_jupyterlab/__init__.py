@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from typing import Any
 
-__version__ = "0.11.0"
+__version__ = "0.12.0"
 
 
 def _jupyter_server_extension_points() -> list[dict[str, Any]]:

@@ -88,6 +88,13 @@ class LLMAgent(Agent):
     If nodes declare a cost, the budget may be in your own units. A model on your own server then takes nothing from it,
     unless the agent has a `price` or a `cost`, or the model is OpenAI's.
 
+    When it proposes:
+
+    - It also sees the latest 20 open changes, so that it need not repeat them. Of its own proposals, it reads how they
+      ended, and each reason that a person gave, also with a yes. It may give its change a title.
+    - An answer has room for 12 edits, of which 8 may add nodes. A full one is followed by another call, up to three in
+      all or one for each result, unless it is being recorded. If the last is full too, `wait()` warns.
+
     Args:
         model: A model name of pydantic-ai, or the name of a model at `url`.
         url: The address of an OpenAI-compatible server.

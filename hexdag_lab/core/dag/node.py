@@ -703,6 +703,83 @@ def node(fn: Callable[..., Any] | None = None, /, **options: Any) -> Any:
     Example:
         >>> @hx.node(retries=3, timeout=120)
         ... def fit(load, depth=4): ...
+
+    Notes:
+        The lab finds settings in the text of your cells, scripts and modules, and in the functions that they call. It
+        misses these without a warning, so make them in `setup`:
+
+        - An assignment through a property, an attribute of a local object, a getter that computes its result, or a
+          variable that holds the result of a call with arguments.
+        - A library's call whose name does not suggest a setter. A function such as `lib.sandbox()` is found only if it
+          has no parameters and just assigns flags or strings.
+        - `mock.patch` in a `with` block, as a decorator, or started in a later cell.
+        - A method of a library's object in one of your modules, such as `shop.stop_event.set()` or
+          `shop.parser.read(FILE)`, unless the whole object is copied.
+        - A function that one cell defines, calls and then defines again.
+        - A computed name for `import_module`, and text that a function computes for `exec`.
+
+        On a worker:
+
+        - Plain values that a library's simple setter has stored, as with LangChain's `set_debug(True)`, are copied like
+          an assignment, unless the function also does something else, or takes a key.
+        - A library's own global, such as `Settings`, is the worker's own object, so a node can set it.
+        - Before another run gets the worker, the lab undoes a node's calls of a library's setters, such as `configure`
+          and `login`. Other effects stay, such as those of `init` and `register`, or of compiled code. If two runs must
+          differ in those, run them in separate labs, each with its own store.
+        - A node that assigns a library's setting only once for each worker lacks it in the next run, so assign it in
+          `setup=`.
+
+        For a global that cannot be pickled, and that the worker builds again:
+
+        - Deleting the cell of its statement does not undo that statement, as long as the kernel lives.
+        - If an attempt leaves messages in a rebuilt object, such as a chat, the next attempt gets a new one. The lab
+          recognizes messages by their `role`. An imported object keeps its messages, so create such a chat inside the
+          function.
+        - Method calls such as `table.insert(row)` never run again, except those that configure a model client. If the
+          lab sees that such a call has changed the object, it refuses the node or warns, and points to `setup=`.
+        - An agent in a local variable, as in a function that makes both the agent and its node, cannot be built again.
+          Make it inside the node, or at the top level: `helper = make_agent(PROMPT)`.
+
+        When the worker compares its globals with yours:
+
+        - Another address in an object of one of your modules, as after `SessionLocal.configure(bind=staging)`, fails
+          the node, so make that call in `setup=`. Your own cluster may rightly have other addresses, so there you get a
+          warning.
+        - The comparison misses parts of very large objects, an object that `setup=` uses, one behind `functools.cache`,
+          and one that hides its address, as a `sqlite3` connection does.
+        - The lab takes samples as the items of a map start and end, so it can miss that they change a shared object.
+          Counters and caches do not count.
+
+        The function in `setup`:
+
+        - It runs at the start of each attempt, before the node's other globals are built. If a map's items get their
+          own copies of an agent, it also runs for each item.
+        - It serves only its own node. If you have also called it in the notebook, the default pool warns of other nodes
+          that use the library and lack its settings.
+        - If it raises, calls a marked action, or takes longer than the node's `timeout`, the attempt fails.
+
+        With `workers`:
+
+        - Once the lab has given up a worker that is cut off, that worker can start no action, and its results do not
+          count.
+        - A worker that is drained finishes its items, and gets no more.
+        - A worker that lacks a capability in `requires` gets no items.
+        - If a worker lacks a package or a valid key, and has neither finished an item nor acted, the others take its
+          items, and `run.story` names it. If no worker is left, the map fails with that error.
+        - An item that has killed its worker three times runs alone on one, and fails the fourth time. The other items
+          finish.
+
+        On files:
+
+        - A file of SQLite or DuckDB counts together with its log. Comparing it leaves your own connection its locks.
+        - An open screen compares the files every few seconds.
+
+        With `always`:
+
+        - A cleanup undoes what the nodes above it did. So a retry also repeats the upstream nodes that have
+          `effects=True`.
+        - For an upstream node without a result, the parameter gets its default, or None.
+        - A failed cleanup does not fail the run, but `run.wait()` warns.
     """
     options = {name: value for name, value in options.items() if value is not None or name != "params"}
     if unknown := set(options) - _OPTIONS:

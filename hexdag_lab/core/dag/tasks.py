@@ -48,6 +48,14 @@ def task(agent: Any, text: str, title: str | None = None, **node: Any) -> NodeSp
     The agent's `run` gets `{"task": text}`, and the result of each upstream node under that node's name. A name in
     `after` that is no node stands for an input of the run, which the agent gets in the same way.
 
+    For the task of an `LLMAgent`:
+
+    - If one answer has several calls, their requests for approval open together, and each is decided on its own. A call
+      that needs no vote waits for the actions before it. If it is an action too, and one of those was rejected or has
+      raised, it is not run.
+    - The model also reads the message that the task follows up. After an unmet goal, it reads the check's reason and
+      its own earlier result.
+
     Args:
         agent: The agent that takes it, or its name.
         text: What to do, in at most 20,000 characters.

@@ -72,6 +72,25 @@ class ChangeOutcome:
         also_suspect: For "worse", the version before, if that is "worse" too or had ended fewer than 20 cases; else 0.
         teaches_trust: Whether its voters gain or lose trust by the verdict.
         at: The time of the verdict, in unix seconds; 0 before.
+
+    Notes:
+        A retry does not undo that a case went wrong. These do not count:
+
+        - Ratings and judges.
+        - A case that was cancelled, moved to another version, or ended by a provider's error such as a 503, before it
+          went wrong. It is in neither figure.
+        - A tool's error that the agent has handled. Many frameworks hand it to the model, so the case ends as done. It
+          counts in `tool_errors`.
+        - Rejected and corrected calls, if `approve=` or the `tool_policy` has changed during the two periods, since
+          votes then differ anyway.
+        - All but the first case of each group in a period. So with few groups nothing holds, and only large faults
+          show. If four in five of all cases go wrong, that is "worse" with any number of groups, unless they are all in
+          one or two new ones.
+        - A test that has not checked the earlier cases about as fully as the later ones. A new test counts once it has
+          caught up.
+
+        If the version before is "worse" too, or fewer than 20 of its cases had ended when the change came, the verdict
+        names both changes, no trust moves, and the revert takes back both.
     """
 
     proposal: str

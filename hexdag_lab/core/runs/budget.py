@@ -19,6 +19,19 @@ OVER_BUDGET = "OverBudget"  #: the kind of failure of an item that would cost mo
 class Budget:
     """The limits of a run. None means no limit; in an amount, such as an increase, it means 0.
 
+    With `per="day"`:
+
+    - Money that is left over is not carried into the next day, and a call counts on the day on which it ends. `seconds`
+      and `nodes` are not renewed.
+    - A pause that you have made with `pause()` stays.
+
+    With `item`:
+
+    - The call that could pass the limit is not sent. A call counts with its token limit, or, if it sets none, with its
+      prompt and the node's average call. So an item without `max_tokens` can end up one answer above the limit. A
+      node's `cost=` counts too, and replayed answers are free.
+    - Tries by `retries=` share the limit, whereas `run.retry()` resets the count.
+
     Args:
         seconds: The time during which the run has attempts in the pool. Pauses and waits for people do not count.
         cost: Dollars for calls of models. A node is charged its `cost=` instead if that is more, which may also be

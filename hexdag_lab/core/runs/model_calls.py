@@ -68,6 +68,12 @@ class Models:
     - In a map with `effects=True`, or whose model has asked for tools of which none is marked, the item fails with a
       warning, because running it again could repeat an effect.
 
+    When the lab paces a map for a rate limit:
+
+    - If a provider refuses a call here and there, only those calls wait.
+    - An empty account, a daily quota and a request that can never fit are no rate limits. Your code gets these errors
+      at once.
+
     Args:
         prices: Dollars for a million tokens, as (in, out), by the beginning of a model's name. The longest match
             counts. Other models have their public price.

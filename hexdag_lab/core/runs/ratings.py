@@ -59,6 +59,20 @@ class CaseCheck:
         is_judge: Whether the test has called a model.
         is_postponed: Whether the reason may pass, as a lack of money does.
         lacks_verdict: Whether a release up to 0.11 has passed it, although the test's answer had no verdict.
+
+    Notes:
+        The rules of a test function:
+
+        - The reason of a failure is in the table of cases, and on the card of a change that breaks the case. Secrets in
+          it are masked, and it is cut to 200 characters. It is not kept for a case that passes, or for one with a stage
+          that has `preview=False`.
+        - In a queue with `group=`, `messages` lists the values that the case has received. Such a message is not tested
+          by itself, and counts as neither unrated nor not checked.
+        - A stage that has skipped the case, as after a filter, gives `None`.
+        - `actions` and `expect` include the actions inside other tools. A dry run takes these from the recording, so
+          they are not checked if the outer call has new arguments.
+        - After a test has run out of time on three cases in a row, the others are not checked until the next try, at
+          most ten minutes later.
     """
 
     passed: bool | None

@@ -68,6 +68,12 @@ class SharedDraft:
 
     Each editing method returns the draft, and takes its author as `by`, by default the lab's owner.
 
+    Two rules matter only in rare cases:
+
+    - Once a node has started, this draft treats it as started for good, even if the run repeats it. To change it
+      freely, start another draft.
+    - While the store is unreachable, edits are kept and sent later. A closing lab reports those that it could not send.
+
     Attributes:
         name: The draft's name in the lab.
         offline: Whether the store failed to answer the last time it was read.

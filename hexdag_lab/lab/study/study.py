@@ -81,6 +81,21 @@ class Study:
         >>> study = run.improve("evaluate.rmse", may_change=["model"])
         >>> study.submit(params={"model": {"depth": 6}}).wait()
         >>> print(study.propose().evidence)
+
+    Notes:
+        When experiments call models:
+
+        - Up to half of the limit is saved for the verdict. If that is too little, call `study.extend(cost=2)`, and then
+          `study.propose()` again.
+        - If the price is unknown, an experiment may make twice as many calls as the run itself.
+        - The verdict usually needs one pass of each prompt. It takes five if the answers vary and one of these holds:
+          the calls cannot be matched to rows, the requests vary too, or replay is off.
+
+        If a node proposes changes while it runs:
+
+        - A proposal that equals one from the run counts as applied. Any other proposal fails the experiment, and so
+          does `ctx.question`. If the amount of work depends on a result, use one node with `each=`, which needs no
+          proposal.
     """
 
     def __init__(self, connection: Connection, id_: str, by: str = "") -> None:

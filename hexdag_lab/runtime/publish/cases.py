@@ -68,6 +68,27 @@ class Case:
         group: The group that it belongs to; None if it stands alone.
         behind: The key of the case whose turn it is, while this one waits for that; else None.
         received_by: The key of the case that has taken it as a message; else None.
+
+    Notes:
+        When the class of a case's value changes:
+
+        - A class from a notebook counts only if the stage names it.
+        - If stages name it only in annotations, its edit is no change by itself, and comes along with the next edit of
+          a stage.
+        - Old values, results and messages get the default of a new field, also in nested records. That holds for
+          dataclasses, pydantic models, attrs and named tuples. A factory runs at each reading.
+        - In a named tuple, or a frozen dataclass with slots, put a new field last, because these are stored by
+          position.
+        - Old values lack a new field without a default, and a stage that reads it fails. Give it a default, apply that
+          change, and retry.
+        - If the class has moved to another module, its open cases fail, and the error says how to keep the old name.
+          Meanwhile screens and `to_pandas()` show the stored fields, and `case.value` raises.
+
+        On screens:
+
+        - The lab stores a value's fields beside its pickle, so a reader needs none of your classes. Secrets are masked,
+          and fields with `repr=False` are left out. If the fields take more than 8 kB compressed, long texts and lists
+          are cut for the terminal and the coach.
     """
 
     def __init__(self, state: RunState, row: CaseRow, reader: CaseReader) -> None:

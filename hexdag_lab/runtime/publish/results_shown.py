@@ -181,6 +181,9 @@ class Comparison(NamedTuple):
         An item that has failed or has not finished on one side has no row. A warning names it, and
         `attrs["not_compared"]` has the reasons by node and item.
 
+        The order of the calls does not count, nor do calls inside another tool. In an ordinary run, each call counts as
+        the code has made it, even if it was replayed, corrected or rejected; `run.actions` lists what really happened.
+
         Args:
             node: Only the actions of this node, given by its name or function.
 

@@ -273,6 +273,15 @@ class ProposalView:
         """For the call of a case, the values of the messages that wait in its group, the oldest first.
 
         The case had not read them when it asked. A further one replaces this request: `other` then names the new one.
+
+        - A correction is a yes, so it does not carry over. The new card names it, and only a person can decide there.
+        - Agents that vote get the messages as untrusted text. A model leaves the call to a person if more than 20 wait.
+          From the third replacement on, only people decide.
+        - Each edit of a waiting message replaces the request. If the case has already read the message, only the first
+          edit of each field does, and the case keeps the value that it has read.
+        - The card's box for all rows leaves out calls with a message, so tick those one by one.
+        - Under `preview=False`, the card says that a message waits, without its text.
+        - You get no further notice, unless a yes has lapsed.
         """
         call = self._proposal.call
         if call is None or not call.last_message:

@@ -114,6 +114,33 @@ def tool(
     Example:
         >>> @hx.tool(approve=lambda amount: amount > 50)
         ... def refund(order: str, amount: float) -> str: ...
+
+    Notes:
+        On retries and edits:
+
+        - A retry replays a model's answer that came before an answered question, so check that answer before you ask.
+          Once such retries are used up, a plain node usually gets as many again, in which the model and the person are
+          asked afresh.
+        - An MCP tool with `idempotentHint` or `readOnlyHint` is repeated unasked after `isError`, if you have marked
+          its client or toolset.
+        - To move a call whose arguments a model writes, remove it first, or make both edits in one change. While the
+          old node still has it, a call with other words is a second action. Between maps over lists, or a map and a
+          plain node, only equal calls are recognised.
+        - A new constant or parameter is an edit, after which equal actions are replayed. The lab asks first if the tool
+          reads it under a name that says whose case this is.
+
+        When a request ends without a decision:
+
+        - If the caller is cancelled or times out, the request is withdrawn, and a late yes runs nothing. The node or
+          case ends as its code says, and a warning and its log name the tool.
+        - A request is withdrawn once nothing can use it, for example if its item has left or its call was edited away.
+          A later vote raises `hx.AlreadyDecided`.
+        - A plain node that would fail of its own timeout around a question starts again with the answer, so the code
+          above the question runs twice. To limit only the work, use the node's `timeout=`; to limit the person, use
+          `question(…, seconds=…, default=…)`.
+
+        The item of a list or a table is known by its content, which an action or an edit may change, so give a map that
+        acts a dict. In a table, 3 and 3.0 are the same content.
     """
     options = ToolOptions(read_only, idempotent, approve, rejected, key, dry_run, edited)
 

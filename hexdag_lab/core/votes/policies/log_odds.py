@@ -41,6 +41,9 @@ class LogOdds(Policy):
     In a queue, a change is good once it has held on real cases. It is bad if it is worse, is reverted within five
     versions, or is rejected after its test broke cases. Use `balanced=True` there.
 
+    A queue's change that has held does not count as good if `approve=` or the approvers have changed, or if one of its
+    cases is rated bad by then.
+
     Args:
         prior: The share of proposals that are good, above 0 and below 1.
         cost_false_accept: The cost of accepting a bad proposal, above 0.

@@ -129,6 +129,20 @@ class RecordedConversation:
         notes: Why some text is not shown.
         result: The beginning of the result of the node or the item; empty if it has none.
         error: Why the node or the item has failed; empty if it has not.
+
+    Notes:
+        With several agents:
+
+        - A tool's turn has `hands_to` if it is named like `transfer_to_billing` and another agent speaks next, or if an
+          agent with another name goes on from its result.
+        - An agent that works inside a tool is indented below that call, and the result follows its turns. Without
+          `@hx.tool`, the lab sees this only if the tool has the agent's name, an argument is the agent's task, or the
+          result has the agent's answer.
+        - A name is only shown, as one line of at most 60 characters with secrets masked. Two agents with one name each
+          keep their instructions and their cost.
+        - A request for approval names the agent that asks: on its card, in the terminal, in notices, and as
+          `proposal.speaker`. There, and in `run.calls`, the name is one from `hx.speaker`, the framework or the system
+          message; otherwise it is None.
     """
 
     title: str

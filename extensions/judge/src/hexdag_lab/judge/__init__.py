@@ -28,7 +28,7 @@ import sys
 
 from hexdag_lab.core.base.errors import HexdagError
 
-__version__ = "0.11.0"
+__version__ = "0.12.0"
 _workbench_version = sys.modules["hexdag_lab"].__version__  # an import would go up, to the public names
 
 # The judge uses the workbench's inner modules, which change from one release to the next.
