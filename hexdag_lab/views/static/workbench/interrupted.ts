@@ -1,8 +1,10 @@
 // What a screen shows once nothing works on its subject any more: its last state, without the claim that it runs.
 
 import type { CardData, CellWavesData, ShownParts } from "../messages.d.ts";
+import type { ResultsData } from "../run/results.tsx";
 
 export const INTERRUPTED = "Interrupted";
+const WAS_INTERRUPTED = "was interrupted";
 const SAVED = "Your vote is saved";
 
 /** `isGone`: the kernel behind this screen has stopped, so all that it has sent is of the past. */
@@ -13,11 +15,36 @@ export function asItStands(parts: ShownParts, isGone: boolean): ShownParts {
     const word = run["word"] === "Running" ? INTERRUPTED : run["word"];
     shown.run = { ...run, word, status: "PAUSED", running: 0, left: null, starting: false };
   }
-  if (node?.["state"] === "RUNNING" && (isGone || parts.is_orphaned)) shown.node = { ...node, state: "INTERRUPTED" };
+  if ((isGone || parts.is_orphaned) && !run?.["past"]) Object.assign(shown, withoutWork(parts));
+  if (node?.["state"] === "RUNNING" && (isGone || parts.is_orphaned)) shown.node = { ...shown.node, state: "INTERRUPTED" };
   if (!isGone) return shown;
   if (cell?.step) shown.study_cell = { ...cell, step: "", ...(cell.waves && { waves: halted(cell.waves) }) };
   if (file?.is_running) shown.file_waves = { ...file, state: INTERRUPTED, cells: halted(file.cells) };
   return shown;
+}
+
+/** The parts that name a member or a task at work. */
+function withoutWork({ members, findings_rows: rows, open_findings: open, pane, node }: ShownParts): ShownParts {
+  const changed: ShownParts = {};
+  if (members) changed.members = members.map(stopped);
+  if (rows) changed.findings_rows = eachStopped(rows);
+  if (open) changed.open_findings = eachStopped(open);
+  if (node?.["finding"]) changed.node = { ...node, finding: stopped(node["finding"] as Work) };
+  if (pane?.["name"] === "Results") {
+    const results = (pane as ResultsData).rows.map((row) => (row[1] === "RUNNING" ? row.with(1, "INTERRUPTED") : row));
+    changed.pane = { ...pane, rows: results };
+  }
+  return changed;
+}
+
+type Work = { state: string; text: string };
+
+function stopped<T extends Work>(work: T): T {
+  return work.state === "working" ? { ...work, state: "waiting", text: WAS_INTERRUPTED } : work;
+}
+
+function eachStopped<T extends Work>(works: Record<string, T | null>): Record<string, T | null> {
+  return Object.fromEntries(Object.entries(works).map(([key, work]) => [key, work && stopped(work)]));
 }
 
 /** A vote that waits for a leader is not in the journal yet, so the cards do not have it. */
