@@ -22,8 +22,8 @@ class DataSource(ABC):
         """Describe the data for a model, in at most `room` characters. This runs in the task's sandbox."""
 
 
-Source = Path | DataSource
+PathOrDatabase = Path | DataSource
 
 
-def paths_of(source: Source) -> tuple[str, ...]:
+def paths_of(source: PathOrDatabase) -> tuple[str, ...]:
     return (str(source),) if isinstance(source, Path) else source.paths()

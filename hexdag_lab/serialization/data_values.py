@@ -21,7 +21,7 @@ from hexdag_lab.core.base.data_secrets import is_password_name, is_secret_column
 from hexdag_lab.core.base.secrets import masked_text, may_have_secret, snake_case
 from hexdag_lab.support.environment_secrets import environment_secrets
 
-from .data_sources import DataSource, Source
+from .data_sources import DataSource, PathOrDatabase
 from .preview_tables import TABLES, cell_of
 
 _BUILT_IN = frozenset({str, int, float, bool, bytes, type(None)})
@@ -59,7 +59,7 @@ def leaves_of(value: Any) -> list[Any]:
     return [leaf for leaf in leaves if type(leaf) not in _BUILT_IN]
 
 
-def sources_in(value: Any) -> list[Source]:
+def sources_in(value: Any) -> list[PathOrDatabase]:
     """Return the paths and databases in a value, also inside its lists and dicts."""
     return [leaf for leaf in reversed(leaves_of(value)) if isinstance(leaf, Path | DataSource)]
 

@@ -14,7 +14,7 @@ from . import answers
 from .rules import rules_of_task, writes_rules
 from .state import RunState
 
-Key = tuple[str, str]  #: an assumption's name and question
+AssumptionKey = tuple[str, str]  #: an assumption's name and question
 
 
 def known_assumptions(state: RunState, node: str) -> tuple[KnownAssumption, ...]:
@@ -46,15 +46,15 @@ def _known(state: RunState, node: str, version: int, rules: str) -> tuple[KnownA
     return tuple(known[key] for key in sorted(known))
 
 
-def _decided_keys(state: RunState, version: int) -> set[Key]:
+def _decided_keys(state: RunState, version: int) -> set[AssumptionKey]:
     proposals = (state.proposals.get(each.proposal or "") for each in state.versions[:version])
     choices = (proposal.changeset.intent.choice for proposal in proposals if proposal is not None)
     return {(choice.name, choice.question) for choice in choices if choice is not None and not choice.only}
 
 
-def _in_version(state: RunState, version: int, rules: str) -> dict[Key, KnownAssumption]:
+def _in_version(state: RunState, version: int, rules: str) -> dict[AssumptionKey, KnownAssumption]:
     """Return the assumptions of a version's answers."""
-    holders: dict[Key, dict[str, KnownAssumption]] = defaultdict(dict)
+    holders: dict[AssumptionKey, dict[str, KnownAssumption]] = defaultdict(dict)
     for node, spec in sorted(state.versions[version - 1].dag.nodes.items()):
         if spec.answer is None:
             continue

@@ -12,7 +12,7 @@ from hexdag_lab.core.base.errors import NoRetry, SchemaError
 from hexdag_lab.core.dag.code.proposed_text.answer_function import parameters_in
 from hexdag_lab.core.dag.tasks import ESCAPED_INPUTS, do_task
 from hexdag_lab.core.runs.inputs import names_no_input, taken_by_parameter
-from hexdag_lab.serialization.data_sources import Source
+from hexdag_lab.serialization.data_sources import PathOrDatabase
 from hexdag_lab.serialization.data_values import (
     SecretPlace,
     is_lazy_table,
@@ -30,7 +30,7 @@ class CodeInputs(NamedTuple):
 
     values: dict[str, Any]  #: by variable
     withheld: dict[str, Secret]  #: by the name of the input
-    sources: dict[str, list[Source]]  #: by variable: the paths and databases that the code may open
+    sources: dict[str, list[PathOrDatabase]]  #: by variable: the paths and databases that the code may open
 
 
 def inputs_for_code(ctx: RunContext, inputs: Mapping[str, Any]) -> CodeInputs:

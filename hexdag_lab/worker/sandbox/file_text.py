@@ -42,16 +42,16 @@ _WORKBOOKS = (".xlsx", ".xlsm", ".xls", ".xlsb", ".ods")
 _DIGITS = re.compile(r"\d+")
 _MARKS = {codecs.BOM_UTF8: "UTF-8 with a byte order mark", codecs.BOM_UTF16_LE: "UTF-16", codecs.BOM_UTF16_BE: "UTF-16"}
 
-Rows = list[list[str]]
+CellRows = list[list[str]]
 
 
-class ListedFile(NamedTuple):
+class GivenFile(NamedTuple):
     name: str  #: as the model is to know it
     path: str
     size: int
 
 
-class Preview(NamedTuple):
+class FilePreview(NamedTuple):
     """What is shown of one file."""
 
     text: str
@@ -59,14 +59,14 @@ class Preview(NamedTuple):
     is_document: bool = False
 
 
-def list_files(files: Sequence[ListedFile], room: int) -> str:
+def list_files(files: Sequence[GivenFile], room: int) -> str:
     """Return the names of some files, without opening any."""
     groups = _groups_of(files)
     lines = [_group_line(pattern, group, min(MAX_NAMES, room // len(groups))) for pattern, group in groups.items()]
     return _first_lines("\n".join(lines), room)
 
 
-def describe_files(files: Sequence[ListedFile], room: int) -> str:
+def describe_files(files: Sequence[GivenFile], room: int) -> str:
     """Return the names of some files, and how one of each kind begins."""
     listing = list_files(files, room // 2)
     previews = [preview for group in _groups_of(files).values() for preview in _previews_of(group, room)]
@@ -76,7 +76,7 @@ def describe_files(files: Sequence[ListedFile], room: int) -> str:
 # -- the list
 
 
-def _groups_of(files: Sequence[ListedFile]) -> dict[str, list[ListedFile]]:
+def _groups_of(files: Sequence[GivenFile]) -> dict[str, list[GivenFile]]:
     """Group files by ever wider patterns, until the groups are few."""
     files = sorted(files, key=lambda file: natural(file.name))
     documents = [file for file in files if file.name.lower().endswith(_DOCUMENTS)]
@@ -85,7 +85,7 @@ def _groups_of(files: Sequence[ListedFile]) -> dict[str, list[ListedFile]]:
         alike = defaultdict(list)
         for file in files:
             alike[file.name if file in singles else pattern_of(file.name)].append(file)
-        groups: dict[str, list[ListedFile]] = {}
+        groups: dict[str, list[GivenFile]] = {}
         for pattern, group in alike.items():
             is_split = len(group) < MIN_ALIKE and pattern_of is _without_numbers
             groups |= {file.name: [file] for file in group} if is_split else {pattern: group}
@@ -107,7 +107,7 @@ def _only_suffix(name: str) -> str:
     return f"**/*{PurePath(name).suffix}"
 
 
-def _group_line(pattern: str, group: list[ListedFile], room: int) -> str:
+def _group_line(pattern: str, group: list[GivenFile], room: int) -> str:
     total = size(sum(file.size for file in group))
     if len(group) == 1:
         return f"{group[0].name!r}, {total}"
@@ -123,10 +123,10 @@ def _group_line(pattern: str, group: list[ListedFile], room: int) -> str:
     return f"{heading}: {', '.join(names)}"
 
 
-def _fitted(previews: list[Preview], room: int) -> list[str]:
+def _fitted(previews: list[FilePreview], room: int) -> list[str]:
     """Share the room. Documents come first, and then short previews leave what they do not need to the long ones."""
     previews = previews[: room // MIN_ROOM]
-    texts: dict[Preview, str] = {}
+    texts: dict[FilePreview, str] = {}
     for preview in sorted(previews, key=lambda preview: (not preview.is_document, len(preview.text))):
         waiting = len(previews) - len(texts)
         fits_whole = preview.is_document and len(preview.text) < room - MIN_ROOM * min(waiting - 1, MAX_LAYOUTS)
@@ -146,24 +146,24 @@ def _first_lines(text: str, room: int) -> str:
 # -- what is in a file
 
 
-def _previews_of(group: list[ListedFile], room: int) -> list[Preview]:
+def _previews_of(group: list[GivenFile], room: int) -> list[FilePreview]:
     """Return a preview for each layout in a sample, so that an untidy or damaged file hides no other."""
     read = _reader_of(group[0].name)
     count = min(len(group), MAX_SAMPLES if read in (_text_preview, _parquet_preview) else MAX_SLOW_SAMPLES)
-    layouts: dict[str, Preview] = {}
+    layouts: dict[str, FilePreview] = {}
     for number in range(count):
         file = group[number * (len(group) - 1) // max(count - 1, 1)]
         try:
             preview = read(file, room)
         except Exception as error:  # the readers of damaged files raise anything
             reason = shortened(" ".join(masked_text(f"{type(error).__name__}: {error}").split()), MIN_ROOM)
-            preview = Preview(f"{file.name!r} cannot be read: {reason}", type(error).__name__)
+            preview = FilePreview(f"{file.name!r} cannot be read: {reason}", type(error).__name__)
         if preview is not None:
             layouts.setdefault(preview.layout, preview)
     return list(layouts.values())[:MAX_LAYOUTS]
 
 
-def _reader_of(name: str) -> Callable[[ListedFile, int], Preview | None]:
+def _reader_of(name: str) -> Callable[[GivenFile, int], FilePreview | None]:
     if name.lower().endswith(_WORKBOOKS):
         return _workbook_preview
     if name.lower().endswith((".parquet", ".pq")):
@@ -173,12 +173,12 @@ def _reader_of(name: str) -> Callable[[ListedFile, int], Preview | None]:
     return _text_preview
 
 
-def _database_preview(file: ListedFile, room: int) -> Preview | None:
+def _database_preview(file: GivenFile, room: int) -> FilePreview | None:
     text = describe_database_file(file.path, room - len(file.name) - len("'': "))
-    return _text_preview(file, room) if text is None else Preview(f"{file.name!r}: {text}", text)
+    return _text_preview(file, room) if text is None else FilePreview(f"{file.name!r}: {text}", text)
 
 
-def _text_preview(file: ListedFile, room: int) -> Preview | None:
+def _text_preview(file: GivenFile, room: int) -> FilePreview | None:
     name = file.name.lower()
     with gzip.open(file.path) if name.endswith(".gz") else Path(file.path).open("rb") as stream:
         head = stream.read(HEAD_BYTES)
@@ -189,9 +189,9 @@ def _text_preview(file: ListedFile, room: int) -> Preview | None:
     is_document = name.endswith(_DOCUMENTS) and len(text) <= MAX_DOCUMENT
     text = masked_text(_without_secret_columns(text, is_table=name.removesuffix(".gz").endswith(TABLE_SUFFIXES)))
     if is_document:
-        return Preview(f"{file.name!r}{encoding} says:\n{text.rstrip()}", text, is_document=True)
+        return FilePreview(f"{file.name!r}{encoding} says:\n{text.rstrip()}", text, is_document=True)
     lines = [shortened(line, MAX_LINE) for line in text.splitlines()[:FIRST_LINES]]
-    return Preview("\n".join([f"{file.name!r}{encoding} begins:", *lines]), encoding + _without_numbers(lines[0]))
+    return FilePreview("\n".join([f"{file.name!r}{encoding} begins:", *lines]), encoding + _without_numbers(lines[0]))
 
 
 def _encoding_note(head: bytes, text: str) -> str:
@@ -201,7 +201,7 @@ def _encoding_note(head: bytes, text: str) -> str:
     return " (not UTF-8)" if "\ufffd" in text[:-1] and "\ufffd".encode() not in head else ""  # the last may be cut
 
 
-def _workbook_preview(file: ListedFile, room: int) -> Preview:
+def _workbook_preview(file: GivenFile, room: int) -> FilePreview:
     import pandas as pd
 
     with warnings.catch_warnings(action="ignore"):  # of styles
@@ -213,15 +213,15 @@ def _workbook_preview(file: ListedFile, room: int) -> Preview:
         first_lines = [shortened(line, MAX_LINE) for line in masked_text(_joined(rows, ",")).splitlines()]
         lines += [f"{name!r} begins:", *first_lines] if rows else [f"{name!r} is empty"]
         headers += first_lines[:1]
-    return Preview("\n".join(lines), _without_numbers("\n".join(headers)))
+    return FilePreview("\n".join(lines), _without_numbers("\n".join(headers)))
 
 
-def _parquet_preview(file: ListedFile, room: int) -> Preview:
+def _parquet_preview(file: GivenFile, room: int) -> FilePreview:
     from pyarrow.parquet import ParquetFile
 
     with ParquetFile(file.path) as table:  # only its footer is read
         columns = ", ".join(f"{field.name!r} {field.type}" for field in table.schema_arrow)
-        return Preview(f"{file.name!r} has {counted(table.metadata.num_rows, 'row')}: {columns}", columns)
+        return FilePreview(f"{file.name!r} has {counted(table.metadata.num_rows, 'row')}: {columns}", columns)
 
 
 # -- secrets
@@ -244,7 +244,7 @@ def _without_secret_columns(text: str, *, is_table: bool) -> str:
     return text
 
 
-def _masked_rows(rows: Rows) -> Rows:
+def _masked_rows(rows: CellRows) -> CellRows:
     """Mask the columns that would be secrets in a table. Title rows may stand above the header."""
     widths = [sum(bool(cell.strip()) for cell in row) for row in rows[:FIRST_LINES]]
     masked = [list(row) for row in rows]
@@ -260,7 +260,7 @@ def _masked_rows(rows: Rows) -> Rows:
     return masked
 
 
-def _joined(rows: Rows, separator: str) -> str:
+def _joined(rows: CellRows, separator: str) -> str:
     text = StringIO()
     csv.writer(text, delimiter=separator, lineterminator="\n").writerows(rows)
     return text.getvalue()

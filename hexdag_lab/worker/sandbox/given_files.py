@@ -9,7 +9,7 @@ from pathlib import Path
 
 from hexdag_lab.core.base.errors import NoRetry, Refused
 from hexdag_lab.core.runs.files import NO_FILES, Files, LabLocation, StampKind
-from hexdag_lab.serialization.data_sources import Source, paths_of
+from hexdag_lab.serialization.data_sources import PathOrDatabase, paths_of
 from hexdag_lab.worker.files.given import Contents, check_path, contents_of
 from hexdag_lab.worker.files.stamps import Disk, signature_of_all, working_directory
 from hexdag_lab.worker.files.watch import FileRead, stamps_of
@@ -23,7 +23,7 @@ MAX_PATHS = 1000  #: that get a stamp each; more, as from a `glob`, are covered 
 class GivenFiles:
     """The given files as they are now. Make a new one before each run of code, since a folder may have changed."""
 
-    def __init__(self, sources: Mapping[str, Sequence[Source]], site: LabLocation | None) -> None:
+    def __init__(self, sources: Mapping[str, Sequence[PathOrDatabase]], site: LabLocation | None) -> None:
         self._site = site or LabLocation()
         paths = (path for group in sources.values() for source in group for path in paths_of(source))
         self.paths = tuple(dict.fromkeys(map(os.path.abspath, paths)))
@@ -59,7 +59,7 @@ class GivenFiles:
         return "given" if len(self.paths) <= MAX_PATHS or Path(path).is_dir() else "file"
 
 
-def check_sources(sources: Mapping[str, Sequence[Source]], site: LabLocation | None, worker: str) -> None:
+def check_sources(sources: Mapping[str, Sequence[PathOrDatabase]], site: LabLocation | None, worker: str) -> None:
     """Fail a node whose paths this worker lacks, or must not open."""
     own = site.own if site else ()
     for variable, group in sources.items():

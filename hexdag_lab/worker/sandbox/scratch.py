@@ -34,7 +34,7 @@ from hexdag_lab.core.runs.sandbox import AgentCode, Confined, describe_denials, 
 from hexdag_lab.core.runs.surroundings import Surroundings
 from hexdag_lab.pickling.ship import pack
 from hexdag_lab.serialization import plain
-from hexdag_lab.serialization.data_sources import DataSource, Source
+from hexdag_lab.serialization.data_sources import DataSource, PathOrDatabase
 from hexdag_lab.serialization.original import original
 from hexdag_lab.serialization.picture import Picture
 from hexdag_lab.support.stopped import Stopped
@@ -49,7 +49,7 @@ from .attempt import ConfinedAttempt
 from .denials import requests_in, written
 from .displays import MOST_OUTPUT, checked_output
 from .exchange import Exchanged
-from .file_text import ListedFile
+from .file_text import GivenFile
 from .given_files import GivenFiles, check_sources
 from .outage import is_disk_full
 from .query_broker import QueryBroker
@@ -101,7 +101,7 @@ class Scratch:
         task: Task,
         services: WorkerServices,
         values: Mapping[str, Any],
-        sources: Mapping[str, Sequence[Source]] = FrozenDict(),
+        sources: Mapping[str, Sequence[PathOrDatabase]] = FrozenDict(),
     ) -> None:
         assert task.computation is not None
         self._task, self._computation = task, task.computation
@@ -131,7 +131,7 @@ class Scratch:
         """Return the files that the code may open, as they are now."""
         return GivenFiles(self.sources, self._task.site)
 
-    def describe(self, files: Sequence[ListedFile], databases: Sequence[DataSource], room: int) -> CodeOutcome:
+    def describe(self, files: Sequence[GivenFile], databases: Sequence[DataSource], room: int) -> CodeOutcome:
         """Describe some of the sources in at most `room` characters. A damaged file may crash its reader."""
         return self._run(describe_sources, {}, (), {"files": files, "databases": databases, "room": room})
 

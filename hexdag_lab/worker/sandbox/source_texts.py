@@ -11,7 +11,7 @@ from hexdag_lab.core.base.secrets import known_secrets, masked_known
 from hexdag_lab.core.base.wording import counted
 from hexdag_lab.serialization.data_sources import DataSource
 
-from .file_text import ListedFile, list_files
+from .file_text import GivenFile, list_files
 from .given_files import GivenFiles
 from .scratch import Scratch
 
@@ -35,7 +35,7 @@ def source_texts(scratch: Scratch, given: GivenFiles) -> dict[str, str]:
     return texts
 
 
-def _listed(paths: Sequence[Path], given: GivenFiles, *, names_start_inside: bool) -> list[ListedFile]:
+def _listed(paths: Sequence[Path], given: GivenFiles, *, names_start_inside: bool) -> list[GivenFile]:
     """Code that joins such names to its parameter also works on another folder."""
     files = {}
     for path in paths:
@@ -43,11 +43,11 @@ def _listed(paths: Sequence[Path], given: GivenFiles, *, names_start_inside: boo
         for file, stat in given.contents[top].files:
             inside = file.removeprefix(top).lstrip(os.sep)
             name = inside if names_start_inside else str(path / inside)
-            files[file] = ListedFile(name, file, stat.st_size)
+            files[file] = GivenFile(name, file, stat.st_size)
     return list(files.values())
 
 
-def _described(scratch: Scratch, variable: str, files: list[ListedFile], databases: list[DataSource]) -> str:
+def _described(scratch: Scratch, variable: str, files: list[GivenFile], databases: list[DataSource]) -> str:
     outcome = scratch.describe(files, databases, MAX_TEXT)
     if not outcome.error:
         return str(outcome.value)

@@ -59,8 +59,8 @@ def _is_thrown_away(frames: Iterable[FrameType]) -> bool:
 
 def _present_call(instructions: list[dis.Instruction], offset: int) -> dis.Instruction:
     """Return the instruction of a frame's call or `await`. A suspended frame has stopped just after that."""
-    earlier = (each for each in reversed(instructions) if each.offset <= offset)
-    return next(each for each in earlier if each.opname not in ("YIELD_VALUE", "RESUME"))
+    earlier = [each for each in instructions if each.offset <= offset and each.opname not in ("YIELD_VALUE", "RESUME")]
+    return earlier[-1]
 
 
 def _first_use(instructions: list[dis.Instruction], call: dis.Instruction) -> dis.Instruction:

@@ -6,8 +6,9 @@ code, with options that this code lists, so whoever can see a run may ask for on
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import replace
+from typing import Any
 
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.changeset import Changeset
@@ -159,4 +160,4 @@ def _moved(state: RunState, event: ev.ReadingMoved) -> RunState:
     return state._replace(trials=state.trials.updated({event.trial: trial}), readings=readings)
 
 
-READINGS = {ev.ReadingAsked: _asked, ev.ReadingMoved: _moved}
+READINGS: dict[type, Callable[[RunState, Any], RunState]] = {ev.ReadingAsked: _asked, ev.ReadingMoved: _moved}

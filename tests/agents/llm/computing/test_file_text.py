@@ -7,7 +7,7 @@ import pytest
 
 from hexdag_lab.agents.prompts.data_text import describe_inputs
 from hexdag_lab.worker.files.given import contents_of
-from hexdag_lab.worker.sandbox.file_text import ListedFile, describe_files
+from hexdag_lab.worker.sandbox.file_text import GivenFile, describe_files
 
 ROOM = 7600
 EXPORT = 'Umsätze 2026;;\r\n;;\r\nKunde;Betrag;Notiz\r\nZoë;1,5;"a;b"\r\n'
@@ -23,7 +23,7 @@ def described(files=None):
         Path(name).parent.mkdir(parents=True, exist_ok=True)
         Path(name).write_bytes(content if isinstance(content, bytes) else content.encode())
     paths = [Path(path).relative_to(Path.cwd()) for path, _ in contents_of(str(Path.cwd()), ()).files]
-    text = describe_files([ListedFile(str(path), str(path), path.stat().st_size) for path in paths], ROOM)
+    text = describe_files([GivenFile(str(path), str(path), path.stat().st_size) for path in paths], ROOM)
     assert len(text) <= ROOM
     return text
 

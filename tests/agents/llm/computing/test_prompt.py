@@ -150,7 +150,7 @@ def test_a_table_that_fits_no_prompt_names_python_true(lab, serve):
     task = hx.task("reader", "Why?").after("sales")
     with pytest.raises(hx.RunFailed, match="python=True"):
         lab.start(hx.Dag.of(task), inputs={"sales": sales_of(*range(1000))}).wait(60)
-    with pytest.warns(UserWarning, match="python=True"), pytest.raises(hx.RunFailed):
+    with pytest.raises(hx.RunFailed, match="python=True"):
         lab.start(hx.Dag.of(task), inputs={"sales": sales_of(*range(200_000))}).wait(60)
 
 
