@@ -2,12 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from contextlib import suppress
-from typing import Any
 
-from hexdag_lab.agents.prompts.data_text import value_text
-from hexdag_lab.agents.prompts.whole_values import TooLarge, whole_text
+from hexdag_lab.agents.prompts.number_sources import readable_results, texts_as_seen
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.base.written_numbers import unfound_numbers
 from hexdag_lab.core.machine.answers import run_inputs_for, why_words_are_stale
@@ -30,10 +27,16 @@ def unsupported_numbers(view: RunView, name: str) -> list[str]:
         return []
     if answer is not None and answer.unsupported is not None and not why_words_are_stale(state, name):
         return list(answer.unsupported)
-    words = answer.words if answer is not None and has_code else _readable_result(view, name)
+    words = answer.words if answer is not None and has_code else _memo_text(view, name)
     if not isinstance(words, str):
         return []
     return list(_look_up(view, name, words, number_sources(state, name)))
+
+
+def _memo_text(view: RunView, name: str) -> object:
+    with suppress(HexdagError, OSError):  # it is lost
+        return view.result(name)
+    return None
 
 
 def _look_up(view: RunView, name: str, words: str, sources: NumberSources) -> tuple[str, ...]:
@@ -41,30 +44,11 @@ def _look_up(view: RunView, name: str, words: str, sources: NumberSources) -> tu
     marks = tuple((node, result.sha256, view.state.nodes[node].fence) for node, result in sources.results.items())
     key = (view.id, view.state.fence, name, words, marks, sources.asked, sources.inputs_text)
     if (numbers := _lookups.get(key)) is None:
-        results = _texts_as_seen(view, name, sources)
+        keys = run_inputs_for(view.state, name) if is_memo(view.state, name) else {}
+        inputs = {param: read_input(view, key) for param, key in keys.items()}
+        results = texts_as_seen(sources, readable_results(sources, view.result), inputs)
         numbers = unfound_numbers(words, results=results, asked=sources.asked, inputs=sources.inputs_text)
         if len(_lookups) >= MAX_REMEMBERED:
             _lookups.clear()
         _lookups[key] = numbers
     return numbers
-
-
-def _texts_as_seen(view: RunView, name: str, sources: NumberSources) -> Iterator[str]:
-    """Yield a part of each long result, as an analyst sees it. The writer of a memo also gets its inputs whole."""
-    values = {node: _readable_result(view, node) for node in sources.results}
-    yield from map(value_text, values.values())
-    if not is_memo(view.state, name):
-        return
-    inputs = [values[node] for node in view.dag.dependencies(name) if node in values]
-    inputs += [read_input(view, key) for key in run_inputs_for(view.state, name).values()]
-    for value in inputs:
-        with suppress(TooLarge):
-            yield whole_text(value).text
-
-
-def _readable_result(view: RunView, name: str) -> Any:
-    """Return None for a result that is lost, or needs a class that this process lacks."""
-    try:
-        return view.result(name)
-    except (HexdagError, ImportError, AttributeError, OSError):
-        return None

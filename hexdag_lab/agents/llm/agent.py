@@ -33,7 +33,7 @@ from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.machine.events import UNHOOKED, AnyEvent
 from hexdag_lab.core.machine.execution.holds import is_about_nodes
-from hexdag_lab.core.runs.computation import TRY_NAMES
+from hexdag_lab.core.runs.computation import KEEP_TOOL, TRY_NAMES
 from hexdag_lab.core.runs.sandbox import Sandbox
 from hexdag_lab.core.votes.agent import Caps, Role, RoleName
 from hexdag_lab.lab import Run
@@ -308,7 +308,7 @@ class LLMAgent(Agent):
         if not self.runs or not isinstance(self.run, Computes | None):
             other = "run" if self.runs else "runs=False"
             raise SchemaError(f"{self.id}: with {other}, its model runs no node, so leave out that or python=True")
-        if clashes := [name for name in names_of_tools(self.tools) if name in TRY_NAMES]:
+        if clashes := [name for name in names_of_tools(self.tools) if name in (*TRY_NAMES, KEEP_TOOL)]:
             text = f"{self.id}: python=True adds a tool that takes the calls of {clashes[0]}"
             raise SchemaError(f"{text}; leave out your own, or rename it with hx.tool(name=…)")
         self.does = self.does or DOES

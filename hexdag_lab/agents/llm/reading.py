@@ -8,7 +8,6 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import suppress
 from fnmatch import fnmatchcase
 from functools import partial
 from typing import Any
@@ -26,7 +25,6 @@ from hexdag_lab.agents.prompts.context import (
 )
 from hexdag_lab.agents.prompts.data_text import value_text
 from hexdag_lab.agents.prompts.run_inputs import DescribedInputs, RunInput
-from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.wording import and_more, natural
 from hexdag_lab.core.dag.code.secrets import masked
@@ -140,10 +138,13 @@ def _about_answer(state: RunState, name: str) -> Iterator[str]:
 
 def results_above(run: RunView, memo: str) -> dict[str, str]:
     """Return the results from which a memo may take its numbers, each under a title."""
+    from hexdag_lab.agents.prompts.number_sources import readable_results  # most runs have no memo
+
+    sources = number_sources(run.state, memo)
     texts = {}
-    for name in number_sources(run.state, memo).results:
-        with suppress(HexdagError, ImportError, AttributeError):  # it is lost, or needs a class that is not here
-            texts[f"The result of {name}"] = masked_words(value_text(run.result(name)))
+    for name, value in readable_results(sources, run.result).items():
+        title = f"The text of {name}, which nobody has computed" if name in sources.memos else f"The result of {name}"
+        texts[title] = masked_words(value_text(value))
     return texts
 
 

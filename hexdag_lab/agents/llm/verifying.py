@@ -80,6 +80,5 @@ class Verification:
             self._tries_left = 0
             return f"Nothing has run: {refusal}. {VOTE_NOW}"
         self.checks.append(check.trial)
-        output = "\n".join(filter(None, [check.printed, check.error]))
-        text = framed_whole(output, TRY_TOOL) if output else NO_OUTPUT
+        text = framed_whole(check.output, TRY_TOOL) if check.output else NO_OUTPUT
         return text if self._tries_left else f"{text}\n{VOTE_NOW}"

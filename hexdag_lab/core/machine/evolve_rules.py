@@ -55,10 +55,20 @@ def _check_began(state: RunState, event: ev.AnswerCheckBegan) -> RunState:
         state = state._replace(
             versions=(*state.versions[:-1], version._replace(remade=version.remade.set(name, record)))
         )
-    state = _with_rulebook(state, checks=state.rulebook.checks.updated({name: earlier}))
+    state = _with_rulebook(_with_earlier_steps(state, name), checks=state.rulebook.checks.updated({name: earlier}))
     state = state._replace(left=state.left + has_result, wave=min(state.wave, state.dag.level(name)))
     had_result = record.had_result or has_result
     return _with_new_task(state, name, why="its agent checks it against the changed rules", had_result=had_result)
+
+
+def _with_earlier_steps(state: RunState, name: str) -> RunState:
+    """A check begins a new pass. If the answer stands, a reader still needs the tries that have led to it."""
+    answer, earlier_steps = state.dag.nodes[name].answer, state.rulebook.earlier_steps
+    if answer is None:
+        return state
+    key = answer_key(name, answer)
+    steps = (*earlier_steps.get(key, ()), *state.steps.scope(name, "").progress.steps)
+    return _with_rulebook(state, earlier_steps=earlier_steps.updated({key: tuple(dict.fromkeys(steps))}))
 
 
 def _check_ended(state: RunState, event: ev.AnswerCheckEnded) -> RunState:

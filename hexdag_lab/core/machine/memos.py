@@ -11,6 +11,7 @@ from hexdag_lab.core.dag.code.display.exported_answers import unmasked_question_
 from hexdag_lab.core.dag.deciding import assumptions_of
 from hexdag_lab.core.dag.tasks import is_task
 from hexdag_lab.core.runs.computation import NumberSources
+from hexdag_lab.core.runs.run import is_set_by_hand
 from hexdag_lab.core.votes.policies.for_answers import is_pure_reviewer
 
 from .discussion.briefings import briefing_for
@@ -44,19 +45,15 @@ def number_sources(state: RunState, name: str) -> NumberSources:
     """Return the sources for a node's words: its own result if it has code, and for a memo all results above it."""
     dag = state.dag
     above = sorted(dag.above(name)) if is_memo(state, name) else []
-    direct_names = set(dag.dependencies(name))
+    memos = frozenset(node for node in above if is_memo(state, node) and not is_set_by_hand(state.nodes[node]))
+    read_whole = frozenset(up for node in (name, *memos) for up in dag.dependencies(node) if up in above)
     results = {}
     for node in [name] if dag.nodes[name].answer_code else above:
         result = state.nodes[node].result
-        if result is not None and (node == name or node in direct_names or result.size <= MAX_SOURCE):
+        if result is not None and (node == name or node in read_whole or result.size <= MAX_SOURCE):
             results[node] = result
     briefing = briefing_for(state, name)
-    asked = [
-        state.discussion.goal,
-        state.rulebook.text,
-        "" if briefing is None else briefing.question,
-        state.rulebook.text,
-    ]
+    asked = [state.discussion.goal, state.rulebook.text, "" if briefing is None else briefing.question]
     descriptions = []
     for node in (name, *above):
         spec = dag.nodes[node]
@@ -67,4 +64,4 @@ def number_sources(state: RunState, name: str) -> NumberSources:
         if spec.answer is not None:
             descriptions.append(spec.answer.inputs_text)
             asked += (each.option for each in assumptions_of(spec.answer, node).values())
-    return NumberSources(FrozenDict(results), tuple(asked), "\n".join(descriptions))
+    return NumberSources(FrozenDict(results), tuple(asked), "\n".join(descriptions), memos, read_whole)

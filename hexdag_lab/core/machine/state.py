@@ -136,6 +136,8 @@ class Rulebook(NamedTuple):
     #: the nodes whose answers their agents check, each with the record to which it returns; None if that is outdated
     checks: FrozenDict[NodeRecord | None] = FrozenDict()
     kept: FrozenDict[TaskRules] = FrozenDict()  #: `answer_key` -> the rules under which an agent has kept that answer
+    #: `answer_key` -> the steps that have led to an answer, once a check has taken the place of their pass
+    earlier_steps: FrozenDict[tuple[str, ...]] = FrozenDict()
     #: agent -> its first instructions that the run knows. They count for its answers of 0.11, which record none
     first_instructions: FrozenDict[str] = FrozenDict()
 

@@ -21,6 +21,7 @@ TRY_TOOL = "run_python"  #: the tool with which a model tries code, and the name
 #: Stored tries and recordings of release 0.11 have this name, which OpenAI refuses.
 OLD_TRY_TOOL = "python"
 TRY_NAMES = (TRY_TOOL, OLD_TRY_TOOL)
+KEEP_TOOL = "keep_answer"  #: the tool with which a model lets a marked answer stand
 PRESENT_CODE = "present_code"  #: the name of the step which runs the code that a node has already
 RULES_FILE = "HEXDAG.md"  #: has the team's rules
 TRY_SECONDS = 120.0  #: for each run of an agent's code, unless its node has a `timeout=`
@@ -107,3 +108,5 @@ class NumberSources(NamedTuple):
     results: FrozenDict[ValueRef]  #: by node
     asked: tuple[str, ...]  #: the goal, the questions, their notes and the rules
     inputs_text: str  #: the descriptions of the answers' inputs
+    memos: frozenset[str]  #: the results that are memos themselves, and so vouch for no number
+    read_whole: frozenset[str]  #: the results that the writer of this memo, or of one above it, gets in full

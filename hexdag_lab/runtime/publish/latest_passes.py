@@ -15,7 +15,7 @@ from hexdag_lab.core.base.field_types import brief
 from hexdag_lab.core.base.wording import counted, first_few
 from hexdag_lab.core.dag.changeset import RerunItem
 from hexdag_lab.core.machine.model_calls.ledger import CallEntry
-from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.state import RunState, answer_key
 from hexdag_lab.core.machine.steps.record import NEW_SCOPE, ScopeRecord, StepEntry
 from hexdag_lab.core.runs.question import Question
 from hexdag_lab.core.runs.run import SETTLED, NodeRecord
@@ -28,10 +28,10 @@ MAX_NAMED = 3  #: keys in an error
 PassEntry = StepEntry | CallEntry | Question
 
 
-def entries_in(state: RunState, scope: ScopeRecord) -> list[PassEntry]:
+def entries_in(state: RunState, scope: ScopeRecord, earlier_steps: Iterable[str] = ()) -> list[PassEntry]:
     """Return the steps of a scope's latest pass. Of a call that was announced twice, the last word counts."""
     found: dict[str, PassEntry] = {}
-    for id_ in scope.progress.steps:
+    for id_ in (*earlier_steps, *scope.progress.steps):
         if (entry := state.steps.entries.get(id_)) is not None:
             found[entry.key] = entry
         elif (call := state.ledger.entries.get(id_)) is not None:
@@ -114,7 +114,14 @@ class LatestPasses:
         loose: list[CallEntry | Question] = [*calls]
         if key is None and scope is NEW_SCOPE:  # releases up to 0.6 have recorded no steps
             loose += filter(None, map(self._state.questions.get, {*self._rec.decisions, self._rec.waits_for}))
-        return [*sorted(loose, key=self._first_seq), *entries_in(self._state, scope)]
+        return [*sorted(loose, key=self._first_seq), *entries_in(self._state, scope, self._earlier_steps())]
+
+    def _earlier_steps(self) -> tuple[str, ...]:
+        """Return the steps of an answer that still stands after its agent has checked it against changed rules."""
+        spec, rulebook = self._state.dag.nodes.get(self._node), self._state.rulebook
+        if spec is None or spec.answer is None or self._node in rulebook.checks or not rulebook.earlier_steps:
+            return ()
+        return rulebook.earlier_steps.get(answer_key(self._node, spec.answer), ())
 
     # -- scopes
 

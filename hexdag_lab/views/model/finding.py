@@ -25,7 +25,7 @@ from hexdag_lab.core.machine.explain.outdated import why_outdated
 from hexdag_lab.core.machine.hiding import may_quote_hidden
 from hexdag_lab.core.machine.notes.older import dated_notes
 from hexdag_lab.core.machine.proposals import answer_reviews
-from hexdag_lab.core.machine.proposals.vote_checks import VoteCheck, checks_of, has_checked
+from hexdag_lab.core.machine.proposals.vote_checks import checks_of, has_checked
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.steps.record import StepEntry
 from hexdag_lab.core.machine.trials.checks import checkers_of
@@ -37,6 +37,7 @@ from hexdag_lab.core.votes.ballot import Ballot, Choice
 from hexdag_lab.lab.unsupported import unsupported_numbers
 from hexdag_lab.runtime.publish import run_view
 from hexdag_lab.runtime.publish.answer_outputs import output_of_node, proposed_output
+from hexdag_lab.runtime.publish.conversations.checks import as_turn
 from hexdag_lab.runtime.publish.run_view import RunView
 from hexdag_lab.serialization.preview import parts_of
 
@@ -59,6 +60,7 @@ from .finding_data import (
 from .finding_progress import current_step, describe_wait
 from .result_changes import compare_results
 from .result_parts import remark, result_parts
+from .steps import shown_step
 from .table_cells import format_single
 
 MAX_LINE, MAX_ERROR = 200, 2000  #: characters
@@ -535,23 +537,10 @@ def _basis(state: RunState, proposal: Proposal, ballot: Ballot) -> str:
 
 
 def _checks(state: RunState, proposal: Proposal, voter: str, answer: str) -> list[ShownStep]:
-    checks = enumerate(checks_of(state, proposal, voter), 1)
-    return [_shown_check(check, f"Check {number} of {answer}, by {voter}") for number, check in checks]
-
-
-def _shown_check(check: VoteCheck, title: str) -> ShownStep:
-    place = "in the sandbox" if check.is_sandboxed else "without a sandbox"
-    return {
-        "title": title,
-        "number": 0,
-        "about": "running" if check.is_running else f"ran {place}, {check.seconds:.1f} s",
-        "code": safe(check.code),
-        "arguments": [],
-        "output": safe(check.printed),
-        "value": "",
-        "error": safe(check.error),
-        "plots": [],
-    }
+    steps = [shown_step(as_turn(check), safe) for check in checks_of(state, proposal, voter)]
+    for number, step in enumerate(steps, 1):
+        step["title"] = f"Check {number} of {answer}, by {voter}"
+    return steps
 
 
 def _describe_missed_pictures(proposal: Proposal) -> list[str]:

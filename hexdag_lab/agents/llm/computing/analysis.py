@@ -40,7 +40,7 @@ from hexdag_lab.core.dag.code.proposed_text.answer_function import python_name
 from hexdag_lab.core.dag.deciding import following
 from hexdag_lab.core.dag.tasks import TEXT, TITLE, do_task
 from hexdag_lab.core.runs.attempt import Spending
-from hexdag_lab.core.runs.computation import OLD_TRY_TOOL, TRY_TOOL, rows_digest
+from hexdag_lab.core.runs.computation import KEEP_TOOL, OLD_TRY_TOOL, TRY_TOOL, rows_digest
 from hexdag_lab.core.runs.inputs import names_no_input
 from hexdag_lab.core.runs.run import Tried
 from hexdag_lab.core.runs.sandbox import arguments_of
@@ -59,7 +59,6 @@ from .assumption_checks import dropped_assumptions
 from .prompts import DOES
 from .tries import TriedFunction, Tries
 
-KEEP_TOOL = "keep_answer"
 MAX_ACTION = 400  #: characters of the line about one action
 MAX_QUOTED = 80  #: characters of a reply in an error
 MAX_CLOSED = 10  #: files that the log names as closed
@@ -257,7 +256,7 @@ class Analysis:
         if not definition.source:  # its words are its result, which screens mark as not computed
             return ()
         task = self._ctx.task
-        asked = [self._question, *self._reader.notes, task.rules.text, self._agent.mind.instructions]
+        asked = [task.goal, self._question, *self._reader.notes, task.rules.text, self._agent.mind.instructions]
         # The screen shows these beside the words, which may well name a threshold such as "90 days".
         asked += (each.option for each in assumptions_in(definition.source, task.node).values())
         return unfound_numbers(words.strip(), results=[definition.outcome], asked=asked, inputs=self._inputs_text)

@@ -7,15 +7,14 @@ answer without code, and the attempt ends to wait for the vote.
 from __future__ import annotations
 
 import asyncio
-from contextlib import suppress
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from hexdag_lab.agents.models.answer_turns import AnswerTurn
 from hexdag_lab.agents.models.config import Mind
 from hexdag_lab.agents.models.recordings import Tape
 from hexdag_lab.agents.prompts.context import framed_whole
-from hexdag_lab.agents.prompts.data_text import value_text
-from hexdag_lab.core.base.errors import HexdagError, NoRetry, SchemaError
+from hexdag_lab.agents.prompts.number_sources import readable_results, texts_as_seen
+from hexdag_lab.core.base.errors import NoRetry, SchemaError
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.written_numbers import unfound_numbers
@@ -50,11 +49,13 @@ Now answer again, with the whole text."""
 PRESENT_TEXT = "Your earlier text for this step, which your answer replaces: {text}"
 
 
-def memo_for(ctx: RunContext, mind: Mind, reader: NoteReader, prompt: str, seen: str, *, acts: bool) -> Memo | None:
+def memo_for(
+    ctx: RunContext, mind: Mind, reader: NoteReader, prompt: str, inputs: dict[str, Any], *, acts: bool
+) -> Memo | None:
     """Return None for a recording of 0.11 or earlier, which has neither the extra turn nor a vote."""
     if mind.rehearse is not None and Tape(mind.rehearse).predates(AnswerTurn("run", "", (), ())):
         return None
-    return Memo(ctx, mind, reader, prompt, seen, acts=acts)
+    return Memo(ctx, mind, reader, prompt, inputs, acts=acts)
 
 
 class Memo:
@@ -65,22 +66,20 @@ class Memo:
         mind: Its models.
         reader: Its notes.
         prompt: The task, with the results that the node gets.
-        seen: Those results alone.
+        inputs: Those results alone.
         acts: Whether the agent has tools that act. A no could not undo those actions, so there is no vote.
     """
 
     lab_tools: frozenset[str] = frozenset()
     is_finished = False
 
-    def __init__(self, ctx: RunContext, mind: Mind, reader: NoteReader, prompt: str, seen: str, *, acts: bool) -> None:
+    def __init__(
+        self, ctx: RunContext, mind: Mind, reader: NoteReader, prompt: str, inputs: dict[str, Any], *, acts: bool
+    ) -> None:
         assert ctx.task.memo is not None
         self._ctx, self._mind, self._reader = ctx, mind, reader
         self._sources, self._services = ctx.task.memo, current_services.get()
-        self._results = [seen]
-        for result in self._sources.results.values():
-            if result.where != "pool":
-                with suppress(HexdagError, ImportError, AttributeError):  # such as a class that this worker lacks
-                    self._results.append(value_text(stored.read(result, self._services.fetch)))
+        self._results = list(texts_as_seen(self._sources, readable_results(self._sources, self._read), inputs))
         self._conversation = text_digest(prompt)
         self._computation = computation = ctx.task.computation if ctx.task.kind is AttemptKind.NODE else None
         if acts and computation is not None and computation.answer is None:
@@ -88,6 +87,10 @@ class Memo:
         self._told_numbers: set[str] = set()
         self._is_told = False
         self._answers = 0
+
+    def _read(self, node: str) -> Any:
+        result = self._sources.results[node]
+        return None if result.where == "pool" else stored.read(result, self._services.fetch)
 
     def earlier_texts(self, *, is_replayed: bool) -> list[str]:
         """Return what the first prompt says of the texts that have had a vote. A replay meets its own ones again."""

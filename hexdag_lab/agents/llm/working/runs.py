@@ -76,7 +76,7 @@ class Runs:
         if ctx is not None and ctx.task.memo is not None and question.form is str:
             from .memo import memo_for  # most tasks are below no answer
 
-            memo = await asyncio.to_thread(memo_for, ctx, self.mind, reader, prompt, given.text, acts=self.acts)
+            memo = await asyncio.to_thread(memo_for, ctx, self.mind, reader, prompt, inputs, acts=self.acts)
         return await self._answer(question, given, warn, reader, memo)
 
     @property

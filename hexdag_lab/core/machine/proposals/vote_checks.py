@@ -32,6 +32,10 @@ class VoteCheck(NamedTuple):
     def has_worked(self) -> bool:
         return not self.is_running and not self.error
 
+    @property
+    def output(self) -> str:
+        return "\n".join(filter(None, [self.printed, self.error]))
+
 
 def check_in(state: RunState, trial_id: str) -> VoteCheck:
     """Return the check that a trial is, with all that it has printed."""
@@ -77,7 +81,7 @@ def objections_with_checks(state: RunState, proposal: Proposal) -> str:
     parts = [objections]
     ballots = (ballot for ballot in proposal.ballots if ballot.overrules)
     for check in (check for ballot in ballots for check in _checks_behind(state, proposal, ballot)):
-        output = "\n".join(filter(None, [check.printed, check.error])) or "nothing"
+        output = check.output or "nothing"
         parts.append(f"{check.voter} has run this on the inputs and your result:\n{check.code}\nIt gave:\n{output}")
     return "\n\n".join(parts)
 

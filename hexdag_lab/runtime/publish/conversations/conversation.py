@@ -118,6 +118,8 @@ class RecordedConversation:
     history into one growing message, each version of that message is shown. A prompt appears when its call has ended.
     Tools that OpenAI or Anthropic run themselves are only named, and those of Gemini are not shown.
 
+    The code that reviewers have run on an answer follows at the end, each with its reviewer as the `speaker`.
+
     Screens render Markdown without HTML or remote images. They load the first and the last 75 turns, with 8,000
     characters of each text, and more on request. Text is as private as that of model calls, and a saved report has no
     conversations.

@@ -101,6 +101,10 @@ class ConversationReader:
             turns = [replace(turn, warning=warning) if turn.step_id == call.receipt.id else turn for turn in turns]
         if self._trial and (edited := edited_step(self.state.trial_records[self._trial])):
             turns = [replace(turn, notes=["edited"]) if turn.step_id == edited else turn for turn in turns]
+        if not self._trial and self.state.trial_records:
+            from .checks import check_turns  # few runs have a reviewer that runs code
+
+            turns = [*turns, *check_turns(self.state, node)]
         if case is None:
             title = node if key is None else f"Item {key} of {node}"
             result, error = self._outcome(view, key, passes.positions)

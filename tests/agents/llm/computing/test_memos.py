@@ -87,6 +87,22 @@ def test_without_a_pure_reviewer_a_memo_is_only_looked_up_also_further_above(lab
     assert run.unsupported("memo") == []
 
 
+@pytest.mark.parametrize("is_reviewed", [False, True])
+def test_a_memo_vouches_for_no_number_of_a_memo_below_it(lab, serve, is_reviewed):
+    table = "def total(sales):\n    return pd.DataFrame({'units': range(70_001, 70_400)})\n"
+    text = "One shop sold 70,200 units, for $1.9 million."  # from the middle, which only the first memo's writer sees
+    add_analyst(lab, serve, python(table), "All units.", votes=False)
+    writer = add_writer(lab, serve, text, does="Writes memos", votes=False)
+    if is_reviewed:
+        add_reviewer(lab, serve)
+    run = start(lab, hx.task("writer", "Write a draft.", name="draft").after("total"))
+    run.wait(60)
+    assert (run.unsupported("draft"), run.unsupported("memo"), len(writer.asked)) == (["1.9 million"],) * 2 + (4,)
+    run.set_result("draft", "Finance says $1.9 million, and 70,200 units.").wait(30)
+    run.wait(60)
+    assert run.unsupported("memo") == []
+
+
 def test_an_agent_that_acts_gets_no_vote_and_acts_once(lab, serve, analyst, tmp_path):
     @hx.tool
     def send(text: str) -> str:

@@ -83,3 +83,25 @@ def test_a_marked_answer_is_kept_without_a_vote_or_replaced(serve, rules, tmp_pa
     assert "keep_answer" not in str(requests[0].body)
     assert all(part in latest(requests[2], "user") for part in (f"+ {NEW_RULE}", TOTAL.strip()))
     assert check_answer(serve, rules, rehearse=tape)[:2] == (outcome, [])
+
+
+def test_a_kept_answer_keeps_its_tries_in_the_conversation(serve, rules):
+    with open_lab(rules) as lab:
+        analyst = add_analyst(lab, serve, python(TOTAL), "Six.", KEEP, KEEP, python(SOUTH), "Five.")
+        run = ask(lab)
+        run.wait(60)
+        calls = []
+        for instructions in ("Be brief.", "Be kind.", NEW_RULE):
+            lab.add_agent(hx.LLMAgent("analyst", "scripted", url=analyst.url, python=True, instructions=instructions))
+            run.explanation("answer", fresh=True, timeout=60)
+            turns = [turn for turn in run.conversation("answer").turns if turn.role == "tool"]
+            calls.append([turn.arguments.get("code", turn.name) for turn in turns if turn.name != "present_code"])
+    assert calls == [[TOTAL, "keep_answer"], [TOTAL, "keep_answer", "keep_answer"], [SOUTH]]
+
+
+def test_an_own_tool_cannot_take_the_name_keep_answer():
+    def keep_answer() -> str:
+        return "kept"
+
+    with pytest.raises(hx.SchemaError, match="keep_answer"):
+        hx.LLMAgent("analyst", "scripted", url="http://127.0.0.1:9/v1", python=True, tools=[keep_answer])

@@ -1,5 +1,6 @@
 """A reviewer with `verifies=True`: what its code gets, where it runs, when it ends, and what follows from it."""
 
+import platform
 import sqlite3
 from contextlib import closing
 from pathlib import Path
@@ -48,9 +49,14 @@ def test_a_check_finds_a_mistake_and_goes_to_the_analyst(pool, serve, tmp_path):
         assert all(part in analyst.asked[-1].prompt for part in ("It counts twice.", "result - sales", "off by 6"))
         assert checkers_of(run.state, "answer") == ("reviewer",)
         assert audit(store, run.id).findings == ()
+        assert "request_changes and reject" in reviewer.asked[0].prompt
 
         fork = run.fork(inputs={"sales": sales_of(3, 3)})
         fork.wait(PATIENCE)
+        for conversation in (run.conversation("answer"), fork.conversation("answer")):
+            checks = [turn for turn in conversation.turns if turn.role == "tool" and turn.speaker == "reviewer"]
+            assert [turn.result for turn in checks] == ["off by 6", "off by 0"]
+            assert all(turn.arguments == COMPARE.arguments and not turn.try_number for turn in checks)
         run.edit(code={"answer": TOTAL.replace("sum", "max")})
         run.wait(PATIENCE)
         assert checkers_of(fork.state, "answer") == checkers_of(run.state, "answer") == ()
@@ -203,6 +209,19 @@ def test_without_a_sandbox_the_review_fails_with_the_fix(lab, serve, monkeypatch
     assert "add reviewer with sandbox=False" in ballot.reason
 
 
+@pytest.mark.dask
+def test_only_the_workers_need_a_sandbox(serve, monkeypatch):
+    monkeypatch.setattr(confine, "obstacle", lambda: "the sandbox needs Linux")
+    monkeypatch.setattr(platform, "system", lambda: "Darwin")
+    with hx.Lab(store="memory://", workers=1) as lab:
+        add_analyst(lab, serve, *ANSWER)
+        add_reviewer(lab, serve, COMPARE, APPROVE, verifies=True)
+        run = ask(lab)
+
+        assert results_of(run) == {"answer": 6}
+        assert [(check.printed, check.is_sandboxed) for check in checks_in(run)] == [("off by 0", True)]
+
+
 def test_without_room_in_the_budget_it_votes_on_what_it_has_seen(lab, serve):
     add_analyst(lab, serve, *ANSWER)
     add_reviewer(lab, serve, [COMPARE] * 5, APPROVE, verifies=True)
@@ -244,6 +263,7 @@ def test_screens_get_no_output_of_a_private_lab(lab, serve):
     results_of(run)
 
     assert [(check.printed, check.error) for check in checks_in(run)] == [("", HIDDEN_ERROR)]
+    assert "north" not in run.conversation("answer").to_text(full=True)
 
 
 @pytest.mark.parametrize("lab_options", [{"policy": "committee"}])
