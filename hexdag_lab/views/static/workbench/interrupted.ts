@@ -16,7 +16,8 @@ export function asItStands(parts: ShownParts, isGone: boolean): ShownParts {
     shown.run = { ...run, word, status: "PAUSED", running: 0, left: null, starting: false };
   }
   if ((isGone || parts.is_orphaned) && !run?.["past"]) Object.assign(shown, withoutWork(parts));
-  if (node?.["state"] === "RUNNING" && (isGone || parts.is_orphaned)) shown.node = { ...shown.node, state: "INTERRUPTED" };
+  if (node?.["state"] === "RUNNING" && (isGone || parts.is_orphaned))
+    shown.node = { ...shown.node, state: "INTERRUPTED" };
   if (!isGone) return shown;
   if (cell?.step) shown.study_cell = { ...cell, step: "", ...(cell.waves && { waves: halted(cell.waves) }) };
   if (file?.is_running) shown.file_waves = { ...file, state: INTERRUPTED, cells: halted(file.cells) };
