@@ -34,7 +34,7 @@ help:
 	@printf '\nLess often:\n'
 	@awk -F ':.* ## ' '/^[a-z-]+:.* ## / { printf "  %-19s %s\n", $$1, $$2 }' Makefile
 
-demo: ### a team investigates an incident, and an analyst answers with code; also ARGS=desk or research
+demo: ### a team investigates an incident, then answers, a review and a decision; also ARGS=desk or research
 	@sh .ci/bootstrap .venv-demo
 	@.venv-demo/bin/hexdag-lab demo $(ARGS)
 

@@ -1,4 +1,4 @@
-"""The main way in an installation that lacks something: the quickstart, the widgets, the dashboard and the commands."""
+"""The main way in an installation that lacks something: a vote, a queue, the screens and the commands."""
 
 from __future__ import annotations
 
@@ -15,7 +15,47 @@ import httpx
 from tests.notebooks.kernels import Kernel
 
 QUICKSTART = Path(__file__).parents[1] / "docs" / "quickstart.md"
-CELL = re.compile(r"(?ms)^```python cell\n(.*?)^```\n(?:```text\n(.*?)^```\n)?")
+#: The quickstart's plain programs. Its cells with questions need the extra `llm`.
+PROGRAM = re.compile(r"(?ms)^```python\n(.*?)^```\n(?:```text\n(.*?)^```\n)?")
+DESK = """
+lab = hx.Lab()
+MAX_DAYS = 365
+
+@hx.tool(approve=lambda amount: amount > 50)
+def refund(order: str, amount: int) -> str:
+    return f"Refunded ${amount} for {order}."
+
+@hx.node(each="tickets")
+def solve(ticket):
+    return "Too late." if ticket["days"] > MAX_DAYS else refund(ticket["order"], ticket["amount"])
+
+tickets = {
+    "T1": {"order": "A-17", "amount": 12, "days": 3},
+    "T2": {"order": "B-4", "amount": 900, "days": 5},
+    "T3": {"order": "C-9", "amount": 40, "days": 240},
+}
+draft = lab.start(hx.Dag.of(solve), inputs={"tickets": tickets}, dry_run=True)
+draft.wait()
+print(len(draft.planned_actions), "planned")
+desk = lab.queue("desk", hx.Dag.of(solve))
+desk.add(tickets)
+desk
+"""
+#: Approves a refund, and then a change that it has tested.
+DECIDE = """
+(call,) = desk.wait_for_inbox()
+call.vote(lab.owner.id, "approve")
+print(desk.wait()["solve"]["T2"])
+desk.rate("T3", "bad", expect={"refund": None})
+desk.rate("T1", "good")
+MAX_DAYS = 30
+(change,) = lab.queue("desk", hx.Dag.of(solve)).inbox()
+print(change.test().fixed)
+change.vote(lab.owner.id, "approve")
+desk.add({"T4": {"order": "D-2", "amount": 25, "days": 90}})
+print(desk.wait()["solve"]["T4"])
+lab.close()
+"""
 #: An agent votes on a change of a graph that runs on Dask.
 VOTE = """
 %load_ext hexdag_lab
@@ -75,6 +115,7 @@ def check_main_way(installation: Installation) -> None:
     """Work in a notebook, and then with the same lab in a terminal."""
     with closing(Kernel(installation.folder, python=installation.python, path=installation.path)) as kernel:
         check_quickstart(kernel)
+        check_queue(kernel)
         assert kernel.run(VOTE).text.split()[-2:] == ["APPLIED", "6"]
         check_widgets(kernel)
         assert len(kernel.run(PAGES).text.split()) == 8
@@ -84,12 +125,19 @@ def check_main_way(installation: Installation) -> None:
 
 
 def check_quickstart(kernel: Kernel) -> None:
-    cells = CELL.findall(QUICKSTART.read_text("utf-8"))
-    assert any(printed for _, printed in cells)
-    for code, printed in cells:
+    programs = PROGRAM.findall(QUICKSTART.read_text("utf-8"))
+    assert any(printed for _, printed in programs)
+    for code, printed in programs:
         assert printed in kernel.run(code).text, code
-        if code.endswith("\ndesk\n"):
-            kernel.until(lambda: kernel.page("run"), "the queue's cell is drawn")
+    kernel.run("lab.close()")
+
+
+def check_queue(kernel: Kernel) -> None:
+    kernel.clear()
+    assert "3 planned" in kernel.run(DESK).text
+    kernel.until(lambda: kernel.page("run"), "the queue's cell is drawn")
+    printed = kernel.run(DECIDE).text
+    assert all(line in printed for line in ("Refunded $900 for B-4.", "['T3']", "Too late.")), printed
 
 
 def check_widgets(kernel: Kernel) -> None:

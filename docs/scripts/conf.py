@@ -66,11 +66,11 @@ def navigation(page: str) -> str:
 
     A row that leads to a heading of the map itself takes the pages below that heading.
     """
-    head, *sections = re.split(r"(?m)^## ", page)
+    _, *sections = re.split(r"(?m)^## ", page)
     below = {title.lower().replace(" ", "-"): body for title, _, body in (s.partition("\n") for s in sections)}
     seen: set[str] = set()
     trees = []
-    for row in re.findall(r"(?m)^\| \*\*(.+)$", head):
+    for row in re.findall(r"(?m)^\| \*\*(.+)$", page):
         entries = []
         for path, anchor in LINK.findall(row):
             entries += LINK.findall(below.get(anchor, "")) if not path else [(path, anchor)]

@@ -2,47 +2,39 @@
 
 from __future__ import annotations
 
-from typing import Any
-
-import numpy as np
-import pandas as pd
-
 from hexdag_lab.testing.endpoint import Script, ToolCall, in_turn
 
 TEAM = """\
 %load_ext hexdag_lab
+from importlib.resources import files
+
 import pandas as pd
 
 lab = hx.Lab(pool="inline")
 lab.add_agent(hx.LLMAgent("analyst", model="openai-chat:gpt-4o", python=True))
-lab.add_agent(hx.LLMAgent("reviewer", model="openai-chat:gpt-4o", instructions="Check joins, gaps and units"))
-sales, returns = pd.read_csv("sales.csv"), pd.read_csv("returns.csv")
+lab.add_agent(hx.LLMAgent("reviewer", model="openai-chat:gpt-4o", verifies=True))
+homes = pd.read_csv(files("hexdag_lab.demo") / "datasets/housing.csv.xz")
 """
-QUESTION = "%%ask drop(sales, returns)\nWhy did revenue fall in March? Draw a chart."
+QUESTION = "%%ask prices(homes)\nHow do house prices differ with the distance from the ocean? Draw a chart."
 CODE = """\
+from typing import Annotated, Literal
+
 import matplotlib.pyplot as plt
 
 
-def drop(sales, returns):
-    refunds = returns.groupby("order", as_index=False)["refund"].sum()
-    orders = sales.merge(refunds, on="order", how="left").fillna({"refund": 0})
-    orders["net"] = orders["amount"] - orders["refund"]
-    net, refund = (orders.pivot_table(name, "region", "month", "sum") for name in ("net", "refund"))
-    chart, axes = plt.subplots(figsize=(5.4, 2.4), layout="constrained")
-    for region, row in net.iterrows():
-        (line,) = axes.plot(["Nov", "Dec", "Jan", "Feb", "Mar"], row / 1000)
-        axes.text(4.08, row.iloc[-1] / 1000, region, color=line.get_color(), va="center")
-    axes.set_title("Net revenue, € thousand", loc="left", size=10)
+def prices(homes, average: Annotated[Literal["median", "mean"], "Which average of the districts?"] = "median"):
+    values = homes.groupby(homes["ocean_proximity"].str.lower().rename("place"))["median_house_value"]
+    table = values.agg(price=average, districts="size").round().astype(int).sort_values("price")
+    chart, axes = plt.subplots(figsize=(5.4, 2.2), layout="constrained")
+    (table["price"] / 1000).plot.barh(ax=axes, ylabel="").invert_yaxis()
+    axes.set_title("House price in 1990, $ thousand", loc="left", size=10)
     axes.spines[["top", "right"]].set_visible(False)
-    table = net[["2026-02", "2026-03"]].set_axis(["february", "march"], axis=1)
-    table["change"] = table["march"] - table["february"]
-    table["from_refunds"] = refund["2026-02"] - refund["2026-03"]
-    table.loc["all"] = table.sum()
-    return {"chart": chart, "table": table.astype(int)}
+    return {"chart": chart, "table": table}
 """
-CARELESS_CODE = CODE.replace('returns.groupby("order", as_index=False)["refund"].sum()', "returns")
-MONTHS = {"2025-11": 0.96, "2025-12": 1.05, "2026-01": 0.98, "2026-02": 1.0, "2026-03": 1.0}
-ORDERS = {"North": 1070, "South": 1130, "West": 960}  #: in a usual month
+WORDS = (
+    "**Houses inland cost about half as much as those near the water.** The median is $108,500 inland, $229,450 near "
+    "the ocean and $233,800 near the bay. The islands cost most, but they have only 5 districts."
+)
 CATALOGUE = '''
 import hexdag_lab as hx
 
@@ -111,39 +103,11 @@ results = run.wait()
 '''
 
 
-def make_tables() -> tuple[pd.DataFrame, pd.DataFrame]:
-    """Invent five months of orders. In March, many come back in the South, each in two parcels."""
-    random = np.random.default_rng(0)
-    rows = [
-        (month, region) for month in MONTHS for region in ORDERS for _ in range(int(ORDERS[region] * MONTHS[month]))
-    ]
-    sales = pd.DataFrame(rows, columns=["month", "region"]).reset_index(names="order")
-    sales["amount"] = 20 * random.integers(5, 16, len(sales))
-    chance = np.where((sales["month"] == "2026-03") & (sales["region"] == "South"), 0.3, 0.02)
-    returned = sales[random.random(len(sales)) < chance]
-    parcels = pd.DataFrame({"order": returned["order"], "refund": returned["amount"] // 2})
-    return sales, pd.concat([parcels, parcels])
-
-
-def script(sales: pd.DataFrame, returns: pd.DataFrame) -> Script:
-    """Play the analyst, whose words have the numbers of its result, and the reviewer, who finds its careless join."""
-    variables: dict[str, Any] = {}
-    exec(CODE, variables)
-    table = variables["drop"](sales, returns)["table"]
-    falls = -table["change"]
-    words = (
-        f"**Refunds in the South caused the fall.** Net revenue fell by €{falls['all']:,} from February to March. "
-        f"The South lost €{falls['South']:,}, while its refunds "
-        f"rose by €{-table['from_refunds']['South']:,}. North and West hardly moved."
-    )
-    analyst = in_turn(
-        ToolCall("run_python", {"code": CARELESS_CODE}),
-        "Revenue has hardly moved.",
-        ToolCall("run_python", {"code": CODE}),
-        words,
-    )
+def script() -> Script:
+    """Play the analyst, and the reviewer, who checks that no district is lost."""
+    analyst = in_turn(ToolCall("run_python", {"code": CODE}), WORDS)
     reviewer = in_turn(
-        {"reason": "The join repeats each order that came back in two parcels.", "decision": "request_changes"},
-        {"reason": "Each order now counts once.", "decision": "approve"},
+        ToolCall("run_python", {"code": "print(result['table']['districts'].sum(), 'of', len(homes), 'districts')"}),
+        {"reason": "Each district counts once.", "decision": "approve"},
     )
-    return lambda prompt: reviewer(prompt) if "Check joins" in prompt else analyst(prompt)
+    return lambda prompt: reviewer(prompt) if prompt.startswith("You review") else analyst(prompt)

@@ -35,7 +35,7 @@ from tests.tools.desk import chat
 IMAGES = Path(__file__).parents[1] / "images"
 JUDGE_IMAGES = Path(__file__).parents[2] / "extensions" / "judge" / "docs" / "images"
 JUDGE_PICTURES = ("check", "one-cell", "prompt")
-INCIDENT = Path(__file__).parents[2] / "notebooks" / "00_an_incident.ipynb"
+INCIDENT = Path(__file__).parents[2] / "notebooks" / "02_an_incident.ipynb"
 PATIENCE = 300_000  # milliseconds
 BARS = 125  #: the height of JupyterLab's own bars, in pixels
 LINEAR = "model = LinearRegression().fit(X_train, y_train)"
@@ -222,17 +222,15 @@ def dashboard(cell: str) -> Iterator[str]:
 
 
 def shoot_question(browser: Browser) -> None:
-    """An answer below its question, after the reviewer has sent it back once. The answers are scripted."""
+    """The README's question, with an answer that has an assumption. The models are scripted."""
     of_demo = new_notebook().resolve()
-    notebook = of_demo.rename(of_demo.with_name("revenue.ipynb"))
+    notebook = of_demo.rename(of_demo.with_name("prices.ipynb"))
     content = v4.reads(notebook.read_text("utf-8"))
     content.cells = [v4.new_code_cell(cell) for cell in (finding_scenes.TEAM, finding_scenes.QUESTION, "lab.owner.id")]
     notebook.write_text(v4.writes(content), "utf-8")
-    sales, returns = finding_scenes.make_tables()
-    sales.to_csv(notebook.with_name("sales.csv"), index=False)
-    returns.to_csv(notebook.with_name("returns.csv"), index=False)
-    with scripted_model(finding_scenes.script(sales, returns)), jupyterlab(browser, notebook) as page:
+    with scripted_model(finding_scenes.script()), jupyterlab(browser, notebook) as page:
         page.get_by_role("button", name="Take the code").wait_for()
+        page.get_by_text("It assumes").wait_for()
         page.locator(".jp-InputPrompt").first.click()  # takes the frame off the cell below
         fit_window_to_cell(page, ".hx-result")
         shoot(page, "ask")

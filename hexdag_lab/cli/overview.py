@@ -10,17 +10,20 @@ from hexdag_lab.support.judge_registry import has_judge
 
 USAGE = "hexdag-lab [--store URL] COMMAND [ARGUMENTS]"
 DESCRIPTION = (
-    "Pull requests for a living pipeline: agents and people change a running graph by vote, "
-    "and agents' tools wait for approval."
+    "A team of agents works on your data in a versioned graph, and you decide by pull request. "
+    "Ask them in a notebook, with `%load_ext hexdag_lab` and `%%ask`."
 )
 WIDTH = 79  #: columns
 
 #: every command, by task
 TASKS = {
+    "Begin": "demo new",
+    "Review and decide": (
+        "result inbox vote serve ask-again answer tell steer remove-notes try pull judge trust simulate-votes"
+    ),
+    "Run a graph": "run runs attach retry rerun run-stale set-result revert finish",
     "Work with a queue": "add cases rate test health",
-    "Review and decide": "inbox vote ask-again answer tell steer remove-notes try pull judge trust simulate-votes",
-    "Run a graph": "demo new run serve runs attach retry rerun run-stale set-result revert finish",
-    "Read what has happened": "result steps items conversation calls diff compare code story replay audit",
+    "Read what has happened": "steps items conversation calls diff compare code story replay audit",
     "Improve a score": "improve experiments submit finish-study stop-study extend-study stop-experiment discard",
     "Work in a team": "invite note flag unflag leave-study",
     "Work as an agent": "mcp study experiment inspect tool key",
@@ -30,7 +33,7 @@ TASKS = {
 #: the commands that are listed only if the judge is installed
 JUDGE_TASKS = {"Check a notebook or script": "check history"}
 #: those that everybody needs; with their tasks, they fill a screen of 25 rows
-COMMON = frozenset({"add", "cases", "rate", "test", "health", "inbox", "vote", "demo", "new", "run", "serve"})
+COMMON = frozenset({"demo", "new", "result", "inbox", "vote", "serve", "run", "add", "cases"})
 OPTIONS = {
     "--store URL": f"the lab's store; default: $HEXDAG_STORE, else {DEFAULT_STORE}",
     "--version": "print the version",

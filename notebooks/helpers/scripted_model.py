@@ -164,33 +164,69 @@ def rain(days):
     millimetres.plot.bar(ax=axes, rot=0, ylabel="mm")
     return {"chart": chart, "table": millimetres.to_frame("mm")}
 """
-WET_DAYS = """\
-def wet_days(rain, days):
+WET = """\
+from typing import Annotated, Literal
+
+Wet = Annotated[Literal["any amount", "at least 1 mm"], "How much rain or snow makes a day wet?"]
+
+"""
+WET_DAYS = f"""{WET}
+def wet_days(rain, days, wet: Wet = "any amount"):
     month = rain["table"]["mm"].idxmax()
     amounts = days.loc[days["date"].dt.month == month, "precipitation"]
-    return {"month": int(month), "days": len(amounts), "wet": int((amounts > 0).sum())}
+    is_wet = amounts > 0 if wet == "any amount" else amounts >= 1
+    return {{"month": int(month), "days": len(amounts), "wet": int(is_wet.sum())}}
 """
+DRY_SPELL = f"""{WET}
+def dry_spell(days, wet: Wet = "any amount"):
+    amounts = days.sort_values("date")["precipitation"]
+    is_wet = amounts > 0 if wet == "any amount" else amounts >= 1
+    return int((~is_wet).groupby(is_wet.cumsum()).sum().max())
+"""
+#: What the reviewer runs. Each computes the answer in another way, and prints the difference.
+CHECKS = {
+    "dry_spell": """\
+marks = "".join("x" if mm > 0 else "." for mm in days["precipitation"])
+print("off by", result - max(map(len, marks.split("x"))), "days")
+""",
+    "wet_days": """\
+wet = days[(days["date"].dt.month == result["month"]) & (days["precipitation"] > 0)]
+print("off by", result["wet"] - len(wet), "days")
+""",
+    "rain": """\
+yearly = days["precipitation"].sum() / days["date"].dt.year.nunique()
+print("off by", round(100 * abs(result["table"]["mm"].sum() / yearly - 1)), "%")
+""",
+}
 
 
 def weather_team(prompt: str) -> Any:
     """Play the reviewer, and the analyst, who first adds up the years. Its words take their numbers from its result."""
+    name = next((name for name in CHECKS if f"def {name}" in prompt), "rain")
     if prompt.startswith("You review"):
-        return _review_answer(prompt)
+        return _review_answer(name, prompt)
     _, sent_back, latest = prompt.rpartition("Your answer was sent back")
     _, has_tried, result = latest.rpartition(" returns:")
-    if "def wet_days" in prompt:
-        return _explain_wet_days(result) if has_tried else ToolCall("run_python", {"code": WET_DAYS})
     if has_tried:
-        return _explain_rain(result)
-    return ToolCall("run_python", {"code": RAIN if sent_back else RAIN.replace(".mean()", ".sum()")})
+        return {"rain": _explain_rain, "wet_days": _explain_wet_days, "dry_spell": _explain_dry_spell}[name](result)
+    rain = RAIN if sent_back else RAIN.replace(".mean()", ".sum()")
+    return ToolCall("run_python", {"code": {"rain": rain, "wet_days": WET_DAYS, "dry_spell": DRY_SPELL}[name]})
 
 
-def _review_answer(prompt: str) -> dict[str, str]:
-    if "def wet_days" in prompt:
-        return {"reason": "It counts each day of that month once.", "decision": "approve"}
-    if ".mean()" in prompt:
-        return {"reason": "Each month is now the mean of its years.", "decision": "approve"}
-    return {"reason": "This adds up all years. For an average year, take their mean.", "decision": "request_changes"}
+def _review_answer(name: str, prompt: str) -> ToolCall | dict[str, str]:
+    """Run the check, and then vote on what it has printed."""
+    printed = re.search(r"off by (-?\d+)", prompt)
+    if printed is None:
+        return ToolCall("run_python", {"code": CHECKS[name]})
+    if printed[1] == "0":
+        return {"reason": "I get the same in another way.", "decision": "approve"}
+    reason = f"The months add up to {printed[1]} % more than a year has. Take the mean of the years, not their sum."
+    return {"reason": reason, "decision": "request_changes"}
+
+
+def _explain_dry_spell(result: str) -> str:
+    days = _find(r"\b(\d+)\b", result)
+    return f"The longest dry spell lasted **{days} days.**"
 
 
 def _explain_rain(result: str) -> str:
@@ -201,7 +237,7 @@ def _explain_rain(result: str) -> str:
 
 def _explain_wet_days(result: str) -> str:
     month, days, wet = (int(_find(rf"{key}\W+(\d+)", result)) for key in ("month", "days", "wet"))
-    return f"Rain or snow fell on **{wet} of {days} days** in {calendar.month_name[month]}."
+    return f"In {calendar.month_name[month]}, **{wet} of {days} days** were wet."
 
 
 def _find(pattern: str, text: str) -> str:

@@ -270,7 +270,7 @@ def test_a_run_and_the_dashboard_are_dark_where_jupyterlab_is(open_notebook: Any
 def test_a_data_scientist_fixes_a_node_and_approves_an_idea_in_the_graph_tutorial(
     open_notebook: Any, pages: Pages
 ) -> None:
-    tutorial = json.loads((NOTEBOOKS / "06_a_living_graph.ipynb").read_text())["cells"]
+    tutorial = json.loads((NOTEBOOKS / "05_a_living_graph.ipynb").read_text())["cells"]
     cells = ["".join(cell["source"]) for cell in tutorial if cell["cell_type"] == "code"]
     cells = [cell.replace('"data/', f'"{NOTEBOOKS}/data/').replace("(preview=False)", "") for cell in cells]
     linear = next(number for number, cell in enumerate(cells) if "SimpleImputer()," in cell)
@@ -311,7 +311,7 @@ def test_a_reader_corrects_a_refund_and_tests_a_fix_in_the_first_tutorial(
     open_notebook: Any, pages: Pages, tmp_path: Path
 ) -> None:
     (tmp_path / "helpers").symlink_to(NOTEBOOKS / "helpers")
-    tutorial = json.loads((NOTEBOOKS / "01_an_agent_with_tools.ipynb").read_text())["cells"]
+    tutorial = json.loads((NOTEBOOKS / "08_an_agent_with_tools.ipynb").read_text())["cells"]
     cells = ["".join(cell["source"]) for cell in tutorial if cell["cell_type"] == "code"]
     page = open_notebook(*cells)
     shown = page.locator(".jp-Notebook .jp-Cell")
@@ -345,7 +345,7 @@ def test_a_reader_corrects_a_refund_and_tests_a_fix_in_the_first_tutorial(
 @pytest.mark.timeout(900)
 def test_a_reader_presses_each_button_of_the_month(open_notebook: Any, pages: Pages, tmp_path: Path) -> None:
     (tmp_path / "helpers").symlink_to(NOTEBOOKS / "helpers")
-    tutorial = json.loads((NOTEBOOKS / "12_a_month.ipynb").read_text())["cells"]
+    tutorial = json.loads((NOTEBOOKS / "09_a_month.ipynb").read_text())["cells"]
     cells = ["".join(cell["source"]) for cell in tutorial if cell["cell_type"] == "code"]
     page = open_notebook(*cells)
     page.set_default_timeout(240_000)

@@ -10,11 +10,12 @@ def listed(text):
     return re.findall(r"(?m)^  ([a-z][a-z-]*)  ", text)
 
 
-def test_the_help_leads_with_the_commands_of_a_queue(shell):
+def test_the_help_leads_from_a_question_to_a_decision_and_ends_with_queues(shell):
     text = shell("--help")
     assert text == shell() == shell("-h")
-    assert text.splitlines()[2].startswith("Pull requests for a living pipeline")
-    assert listed(text) == ["add", "cases", "rate", "test", "health", "inbox", "vote", "demo", "new", "run", "serve"]
+    assert text.splitlines()[2].startswith("A team of agents works on your data")
+    assert "%%ask" in text
+    assert listed(text) == ["demo", "new", "result", "inbox", "vote", "serve", "run", "add", "cases"]
     assert "--help --all" in text
 
 

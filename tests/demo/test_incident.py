@@ -80,22 +80,26 @@ def test_ctrl_c_leaves_nothing_to_decide(shell):
 
 @pytest.mark.process
 @pytest.mark.skipif(bool(obstacle()), reason="this machine has no sandbox")
-def test_an_answer_is_sent_back_and_its_corrected_code_runs_on_new_data_without_a_model(shell, monkeypatch):
+def test_a_check_sends_an_answer_back_and_new_data_and_a_decision_need_no_model(shell, monkeypatch):
     server = revenue.start_server()
     monkeypatch.setattr(revenue, "start_server", lambda: server)
     text = words(shell(*INLINE, "--owner", "reviewer"))
     assert "both models are scripted" in text
-    assert 'reviewer sends it back: "Order 2 has two refunds' in text
-    assert "Answer 2 returns 850 in place of 1,350: def revenue(orders, refunds): + refunds =" in text
-    assert f"March: the result is 850, after {len(server.asked)} model calls." in text
-    assert "April: the result is 910, after 0 model calls." in text
+    assert 'off by 500. reviewer sends it back: "Order 2 has two refunds' in text
+    assert "Answer 2 returns 850 in place of 1,350: def revenue(" in text
+    assert "+ refunds =" in text
+    assert text.count("off by 0. reviewer approves") == 2
+    assert f"March: revenue 850, customers 3, after {len(server.asked)} model calls." in text
+    assert "April: revenue 910, customers 2, after 0 model calls." in text
+    assert "revenue moves from 850 to 550. customers moves from 3 to 2. That took 0 model calls." in text
     with reader(shell) as lab:
-        answers = [proposal.proposed_answer for proposal in lab.open_run("march-1").proposals.values()]
-        assert [answer.review.approvers for answer in answers] == [(), ("reviewer",)]
-        assert all(f"${answer.result:,}." in answer.words for answer in answers)
-        for run, tables in {"march-1": revenue.MARCH, "april-1": revenue.APRIL}.items():
-            expected = tables["orders"]["amount"].sum() - tables["refunds"]["refund"].sum()
-            assert lab.open_run(run).result("revenue") == expected
+        march = lab.open_run("march-1")
+        answers = [answer for proposal in march.proposals.values() if (answer := proposal.proposed_answer)]
+        assert sorted(answer.review.approvers for answer in answers) == [(), ("reviewer",), ("reviewer",)]
+        assert all(f"{answer.result:,}" in answer.words for answer in answers)
+        assert (march.result("revenue"), march.result("customers")) == (550, 2)
+        april = revenue.APRIL["orders"]["amount"].sum() - revenue.APRIL["refunds"]["refund"].sum()
+        assert lab.open_run("april-1").result("revenue") == april
 
 
 @pytest.mark.parametrize(
@@ -111,7 +115,7 @@ def test_without_a_sandbox_or_the_extra_the_demo_leaves_the_answer_out_and_says_
     monkeypatch.setattr("hexdag_lab.cli.demo_answer.obstacle", lambda: obstacle_text)
     monkeypatch.setattr("hexdag_lab.agents.models.config.find_spec", lambda package: None)
     text = words(shell(*INLINE))
-    assert f"sends it back The demo leaves this part out, because {reason}" in text
+    assert f"checks it The demo leaves this part out, because {reason}" in text
     assert "More demos" in text
     with reader(shell) as lab:
         assert [run.id for run in lab.runs()] == ["run-1"]

@@ -14,7 +14,7 @@ README = (ROOT / "README.md").read_text("utf-8")
 QUEUES = (ROOT / "docs/queues.md").read_text("utf-8")
 REAL_DESK = QUEUES.partition("## Try it with a real agent")[2].partition("\n## ")[0]
 BLOCK = re.compile(r"(?ms)^```python[^\n]*\n(.*?)^```")
-ANALYSTS, QUESTION, TEAM, APPROVE_PLAN = BLOCK.findall(README)
+ANALYSTS, QUESTION, DECISION, TEAM, APPROVE_PLAN = BLOCK.findall(README)
 DESK, APPROVE_CALLS = BLOCK.findall(REAL_DESK)
 
 

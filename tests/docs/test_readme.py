@@ -42,6 +42,12 @@ def test_the_first_screen_has_the_promise_and_the_commands_to_install_run_and_te
     assert [word for word in wanted if word not in first_screen] == []
 
 
+def test_it_is_short_and_its_first_example_has_a_reviewer_that_verifies():
+    assert len(README.split()) <= 1200
+    assert "verifies=True" in ANALYSTS
+    assert "HEXDAG.md" in README
+
+
 def test_the_pictures_show_a_team_at_work_and_an_answer():
     assert re.findall(r"!\[.*\]\((.*)\)", README) == ["docs/images/team.png", "docs/images/ask.png"]
 

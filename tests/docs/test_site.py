@@ -238,12 +238,12 @@ def test_the_navigation_leads_wherever_the_map_does(part: Any) -> None:
     tree = part("conf").navigation((DOCS / "index.md").read_text("utf-8"))
     captions = [line.removeprefix(":caption: ") for line in tree.splitlines() if line.startswith(":caption:")]
     assert captions == [
-        "Start", "The workbench", "Tools and queues", "Graphs and runs", "Agents", "Operation", "Reference",
-        "Ordinary notebooks", "Development", "Tutorials",
+        "Start", "Ask, review, decide", "A team with a goal", "Tools and queues", "Background", "Graphs and runs",
+        "Agents", "More on queues", "Operation", "Reference", "Ordinary notebooks", "Development", "Tutorials",
     ]  # fmt: skip
     entries = [line for line in tree.splitlines() if line.endswith((".md", ".ipynb"))]
     assert len(set(entries)) == len(entries)
-    assert {"../README.md", "../notebooks/06_a_living_graph.ipynb", "policies.md", "architecture.md"} < {*entries}
+    assert {"../README.md", "../notebooks/05_a_living_graph.ipynb", "policies.md", "architecture.md"} < {*entries}
 
 
 @pytest.mark.parametrize(

@@ -14,7 +14,7 @@ from tests.depth import first_or_all
 from .kernels import Kernel
 
 NOTEBOOKS = Path(__file__).parents[2] / "notebooks"
-TUTORIALS = ["06_a_living_graph", "02_many_documents", "10_versions_and_drafts", "11_failures_and_clusters"]
+TUTORIALS = ["05_a_living_graph", "10_many_documents", "07_versions_and_drafts", "13_failures_and_clusters"]
 READING = """
 import time as _time
 from hexdag_lab.core.dag.followers import followers as _followers
@@ -74,10 +74,10 @@ def test_a_tutorial_says_the_same_to_a_reader_who_takes_her_time(kernel, name):
     ("name", "choice", "expected"),
     first_or_all(
         [
-            ("03_from_a_goal", "reject", "--- write_1\nno result"),
-            ("03_from_a_goal", "approve", "--- write_1\nBorealis is the quietest"),
-            ("01_an_agent_with_tools", "approve", "B-04 refund $900\n"),
-            ("01_an_agent_with_tools", "reject", "E-05 refund $180\n"),
+            ("04_from_a_goal", "reject", "--- write_1\nno result"),
+            ("04_from_a_goal", "approve", "--- write_1\nBorealis is the quietest"),
+            ("08_an_agent_with_tools", "approve", "B-04 refund $900\n"),
+            ("08_an_agent_with_tools", "reject", "E-05 refund $180\n"),
         ]
     ),
 )
@@ -111,7 +111,7 @@ def test_the_month_goes_on_if_the_reader_decides_otherwise_and_asks_for_nothing_
 ):
     choices = choices.split()
     printed = ""
-    *cells, closing = code_cells("12_a_month")
+    *cells, closing = code_cells("09_a_month")
     for cell in cells:
         printed += kernel.run("".join(cell["source"])).text
         _, shown = committed(cell)

@@ -22,7 +22,7 @@ SCRIPTED = {"incident": "hexdag_lab.cli.demo_incident", "desk": "hexdag_lab.cli.
 
 def add(commands: Commands) -> None:
     """Add it to the parser."""
-    demo = commands.add("demo", _demo, "see agents plan, act and wait for your yes; it needs no key")
+    demo = commands.add("demo", _demo, "watch a team of agents at work, and cast a vote; it needs no key")
     demos = DEMOS | JUDGE_DEMOS if has_judge() else DEMOS
     demo.add_argument(
         "name",
