@@ -10,9 +10,8 @@ from pathlib import Path
 
 from hexdag_lab.agents import Agent, name_of
 from hexdag_lab.core.base.errors import Refused
-from hexdag_lab.core.dag import deciding
 from hexdag_lab.core.dag.intent import OptionChoice
-from hexdag_lab.core.dag.rules import decided_lines, squeezed
+from hexdag_lab.core.dag.rules import decided_lines
 from hexdag_lab.core.machine import decisions, rule_checks
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.state import RunState
@@ -43,8 +42,7 @@ def _propose_changed_lines(connection: Connection, state: RunState, file: RulesF
         option = new.get((name, question))
         if option == old.get((name, question)):
             continue
-        answers = (deciding.assumptions_of(spec.answer, node).get(name) for node, spec in state.dag.nodes.items())
-        holders = [each for each in answers if each is not None and squeezed(each.question) == question]
+        holders = [each for each in decisions.holders_of(state, name).values() if each.question == question]
         if not holders:
             continue
         options = sorted({each for holder in holders for each in holder.options})
@@ -53,7 +51,7 @@ def _propose_changed_lines(connection: Connection, state: RunState, file: RulesF
             text = f"{file.path} sets {name} to {option!r}, which no answer offers, so their agents are asked about it"
             results.warn_user(f"{text}; did you mean {guess!r}?", UserWarning)
             continue
-        _propose(connection, state.run, OptionChoice(name, holders[0].question, option, is_from_file=True), file)
+        _propose(connection, state.run, OptionChoice(name, question, option, is_from_file=True), file)
 
 
 def _propose(connection: Connection, run_id: str, choice: OptionChoice, file: RulesFile) -> None:
@@ -72,10 +70,16 @@ def _propose(connection: Connection, run_id: str, choice: OptionChoice, file: Ru
 def read_for_new_analyst(connection: Connection) -> None:
     """Give the rules to the runs that this lab has started before any of their agents computed."""
     for run_id in connection.started_runs.intersection(connection.held.unfinished()):
-        state = connection.feed(run_id).state
-        if state.has_analyst and run_id not in connection.rule_writers and not state.rulebook.is_fork:
+        if connection.feed(run_id).state.has_analyst:
             with suppress(Refused):  # a question's cell says what is wrong with the file
-                read_rules(connection, run_id)
+                begin_writing(connection, run_id)
+
+
+def begin_writing(connection: Connection, run_id: str) -> None:
+    """Give the rules to a run that this lab has started without an analyst, and write its lines from now on."""
+    is_new = run_id in connection.started_runs and run_id not in connection.rule_writers
+    if is_new and not connection.feed(run_id).state.rulebook.is_fork:
+        read_rules(connection, run_id)
 
 
 def check_answers(connection: Connection, run_id: str, nodes: Iterable[str], *, by: Agent | str | None = None) -> None:

@@ -76,14 +76,16 @@ def rules_at_start(connection: Connection, inherited_text: str | None, *, has_an
 
 def resume_writing(connection: Connection, run_id: str) -> None:
     """Write for an attached run, if this is its own lab that was opened again."""
-    if connection.feed(run_id).state.owner == connection.owner.id and not connection.only_follows:
+    state = connection.feed(run_id).state
+    may_have_lines = state.has_analyst or state.rulebook.unwritten
+    if may_have_lines and state.owner == connection.owner.id and not connection.only_follows:
         keep_writing(connection, run_id)
 
 
 def keep_writing(connection: Connection, run_id: str) -> None:
     """Let this lab write a run's lines: those that are due, and later ones, whichever process casts the last vote."""
     state = connection.feed(run_id).state
-    if not state.has_analyst or not _may_write(connection, state):
+    if not _may_write(connection, state):
         return
     is_new = run_id not in connection.rule_writers
     connection.rule_writers.setdefault(run_id, threading.Lock())

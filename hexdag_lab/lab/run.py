@@ -85,7 +85,7 @@ from hexdag_lab.worker.source import SourceText
 
 from . import answers as answer_api
 from . import deciding as deciding_api
-from . import file_check, runs, source_change
+from . import file_check, rules_file, runs, source_change
 from . import file_support as file_hooks
 from . import inbox as inbox_api
 from . import notes as note_api
@@ -93,6 +93,7 @@ from . import proposal as proposal_api
 from . import question as question_api
 from . import readings as reading_api
 from . import report as report_api
+from . import rules as rules_api
 from . import trial as trial_api
 from . import turn as turn_api
 from . import unsupported as number_api
@@ -1404,7 +1405,7 @@ class Run:
             text: The note.
             by: A person. Defaults to the lab's owner.
             in_reply_to: An earlier proposal of the same proposer that this one replaces.
-            remember: Once the note is applied, also add it to the file with the team's rules.
+            remember: Once the note is applied, also add it to the team's rules, unless the lab has `rules=None`.
 
         Raises:
             NotAllowed: If `by` is not a person.
@@ -1417,6 +1418,8 @@ class Run:
         queue_refusals.refuse_in_queue(self.state, "steer")
         note_api.wait_for_plan(self.feed, node_name(node))
         change = note_api.with_note(self.dag, self._known(node), text, remember=remember)
+        if remember:
+            rules_api.begin_writing(self._connection, self.id)
         return self.proposed(by, change, masked_words(text), in_reply_to=in_reply_to)
 
     def decide(
@@ -1554,6 +1557,7 @@ class Run:
         """
         if not (self.state.resting or is_idle_queue(self.state)):
             queue_refusals.refuse_in_queue(self.state, "finish")
+        rules_file.write_lines(self._connection, self.id)  # a finished run writes none
         self._connection.command(self.id, ms.Finish(time.time(), name_of(by or self._connection.owner)))
 
     def prune(self, keep: int = pruning.KEEP, *, inputs: bool = False, by: Agent | str | None = None) -> int:

@@ -3,9 +3,8 @@
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.views.model.readings import shown_assumptions
 from tests.agents.llm.computing.kit import COMPUTES, add_analyst, python
-from tests.agents.llm.computing.test_readings import code_of
+from tests.agents.llm.computing.test_readings import code_of, outcome
 
 from .kit import MORE, PATIENCE, SHOP, SUM
 from .test_servers import engine_for
@@ -21,4 +20,4 @@ def test_new_rows_do_not_pass_for_the_work_of_an_option(lab, serve, postgres):
     run.wait(PATIENCE)
     postgres.execute(MORE, shop)
     assert run.assumptions("answer", timeout=PATIENCE)["north"].results == {"counts": 43, "ignored": 43}
-    assert (run.result("answer"), shown_assumptions(run.view, "answer")[0]["changes_result"]) == (3, False)
+    assert (run.result("answer"), outcome(run)["state"]) == (3, "same")

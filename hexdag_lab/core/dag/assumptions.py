@@ -14,12 +14,12 @@ import json
 import re
 from collections.abc import Collection, Iterator, Mapping
 from functools import lru_cache
+from types import MappingProxyType
 from typing import NamedTuple
-
-from hexdag_lab.core.base.frozen import FrozenDict
 
 from .code.proposed_text.answer_function import python_name
 from .code.syntax import Function, assigned, body_of, bound_by, with_replaced, written_defaults
+from .rules import squeezed
 
 MAX_UNDECIDED = 4  #: assumptions of one answer
 MAX_OPTIONS = 4
@@ -50,21 +50,14 @@ class _Parameter(NamedTuple):
 
 
 @lru_cache(maxsize=1024)
-def assumptions_in(source: str, node: str) -> FrozenDict[WrittenAssumption]:
-    """Return the well-formed assumptions of a node's function, by name."""
-    return FrozenDict({each.name: each for each in ordered_assumptions(source, node)})
-
-
-@lru_cache(maxsize=1024)
-def ordered_assumptions(source: str, node: str) -> tuple[WrittenAssumption, ...]:
-    """Return them in the order of the signature, which has the weightiest first."""
-    return tuple(
-        WrittenAssumption(
-            each.name, " ".join(str(each.question).split()), tuple(map(str, each.options)), str(each.option)
-        )
-        for each in _parameters(source, node)
-        if not _fault_of(each)
-    )
+def assumptions_in(source: str, node: str) -> Mapping[str, WrittenAssumption]:
+    """Return the well-formed assumptions of a node's function, by name, in the order of its signature."""
+    assumptions = {}
+    for each in _parameters(source, node):
+        if not _fault_of(each):
+            question, options = squeezed(str(each.question)), tuple(map(str, each.options))
+            assumptions[each.name] = WrittenAssumption(each.name, question, options, str(each.option))
+    return MappingProxyType(assumptions)
 
 
 def faults_in(source: str, node: str, inputs: Collection[str] = (), decided: Collection[str] = ()) -> list[str]:
@@ -95,7 +88,7 @@ def with_options(source: str, node: str, options: Mapping[str, str]) -> str:
     return with_replaced(source, defaults) if defaults else source
 
 
-def is_plain_line(text: str, limit: int) -> bool:
+def _is_plain_line(text: str, limit: int) -> bool:
     return bool(text.strip()) and len(text) <= limit and text.isprintable() and not _MARKUP.search(text)
 
 
@@ -103,11 +96,11 @@ def _fault_of(parameter: _Parameter) -> str:
     options = [option for option in parameter.options if option is not None]
     if parameter.question is None or not options or len(options) < len(parameter.options):
         return f"needs a question, and options that are all texts. Write it as {parameter.name}: {_FORM}"
-    if not is_plain_line(parameter.question, MAX_QUESTION):
+    if not _is_plain_line(parameter.question, MAX_QUESTION):
         return f"needs a question of one plain line, with at most {MAX_QUESTION} characters and no markup"
     if not 1 < len(set(options)) == len(options) <= MAX_OPTIONS:
         return f"needs 2 to {MAX_OPTIONS} different options"
-    if not all(is_plain_line(option, MAX_OPTION) and not {'"', "\\"} & set(option) for option in options):
+    if not all(_is_plain_line(option, MAX_OPTION) and not {'"', "\\"} & set(option) for option in options):
         return f"needs options of at most {MAX_OPTION} characters, without markup, quotes or line breaks"
     if parameter.option not in options:
         return f'needs one of its options as its default, such as = "{options[0]}"'

@@ -12,7 +12,7 @@ from typing import NamedTuple
 from hexdag_lab.core.base.frozen import FrozenDict
 
 from .answer import CodeAnswer, text_digest
-from .assumptions import MAX_UNDECIDED, WrittenAssumption, assumptions_in, ordered_assumptions, with_options
+from .assumptions import MAX_UNDECIDED, WrittenAssumption, assumptions_in, with_options
 from .code.proposed_text.answer_function import python_names
 
 
@@ -32,7 +32,7 @@ def assumptions_of(answer: CodeAnswer | None, node: str) -> dict[str, WrittenAss
     if answer is None:
         return {}
     inputs = python_names(answer.inputs).values()
-    written = [each for each in ordered_assumptions(answer.source, node) if each.name not in inputs]
+    written = [each for each in assumptions_in(answer.source, node).values() if each.name not in inputs]
     surplus = [each for each in written if each.name not in answer.decided and each.name not in answer.own]
     return {each.name: each for each in written if each not in surplus[MAX_UNDECIDED:]}
 

@@ -33,7 +33,7 @@ _KEEPS_WORK = Handling("finish_old", "keep")
 
 def choice_of(state: RunState, name: str, option: str | None, only: Iterable[str] | None = None) -> OptionChoice:
     """Return the decision that the arguments of `Run.decide` mean. Raises `Refused`."""
-    holders = _holders(state, name)
+    holders = holders_of(state, name)
     if not holders:
         names = sorted({each for node, spec in state.dag.nodes.items() for each in assumptions_of(spec.answer, node)})
         fix = f"choose among {listed(names)}" if names else "none of its answers has one, so correct them with a note"
@@ -71,7 +71,7 @@ def _check_option(subject: str, option: object, options: tuple[str, ...]) -> Non
         raise Refused(f"{subject} has no option {option!r}", rule="option", fix=fix)
 
 
-def _holders(state: RunState, name: str) -> dict[str, WrittenAssumption]:
+def holders_of(state: RunState, name: str) -> dict[str, WrittenAssumption]:
     """Return the nodes whose answers have an assumption."""
     found = {node: assumptions_of(state.dag.nodes[node].answer, node).get(name) for node in sorted(state.dag.nodes)}
     return {node: written for node, written in found.items() if written is not None}
@@ -98,7 +98,7 @@ def title_of_choice(choice: OptionChoice) -> str:
 
 
 def _targets(state: RunState, choice: OptionChoice) -> dict[str, WrittenAssumption]:
-    holders = _holders(state, choice.name)
+    holders = holders_of(state, choice.name)
     if choice.only:
         named = {node: holders[node] for node in choice.only if node in holders}
         return {node: written for node, written in named.items() if choice.option in (None, *written.options)}

@@ -122,7 +122,7 @@ def _checks_after_version(before: RunState, state: RunState, event: ev.VersionCo
         old, new = before.dag.nodes[name].answer, fitting_answer(state, name)
         if old is None or new is None or (is_outdated and not new.source):
             continue
-        if (answer_key(name, old), old.rules, old.instructions) == (answer_key(name, new), new.rules, new.instructions):
+        if answer_key(name, old) == answer_key(name, new):
             checks[name] = None if is_outdated else earlier
     return _with_rulebook(state, checks=FrozenDict(checks))
 

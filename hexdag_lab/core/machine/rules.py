@@ -12,7 +12,6 @@ from hexdag_lab.core.dag.answer import CodeAnswer
 from hexdag_lab.core.dag.rules import changed_lines, decided_line, decided_lines, note_line, prose_of, squeezed
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.runs.computation import TaskRules
-from hexdag_lab.core.runs.run import SETTLED
 
 from .state import RunState
 
@@ -71,7 +70,7 @@ def disagreements(state: RunState, name: str) -> dict[str, str]:
     if not lines:
         return {}
     assumptions = deciding.assumptions_of(state.dag.nodes[name].answer, name).values()
-    options = ((each, lines.get((each.name, squeezed(each.question)), each.option)) for each in assumptions)
+    options = ((each, lines.get((each.name, each.question), each.option)) for each in assumptions)
     return {each.name: option for each, option in options if option != each.option}
 
 
@@ -102,14 +101,9 @@ def _lines_of(instructions: str) -> list[str]:
 def _lines_it_cannot_follow(name: str, answer: CodeAnswer, text: str) -> list[str]:
     """Return the decided lines whose assumption or option an answer lacks, unless its agent has already seen that."""
     assumptions = deciding.assumptions_of(answer, name).values()
-    offers = {(each.name, squeezed(each.question), option) for each in assumptions for option in each.options}
+    offers = {(each.name, each.question, option) for each in assumptions for option in each.options}
     seen = {key for key, option in decided_lines(answer.rules).items() if (*key, option) not in offers}
     lines = decided_lines(text).items()
     return [
         f"+ {decided_line(*key, option)}" for key, option in lines if key not in seen and (*key, option) not in offers
     ]
-
-
-def is_being_checked(state: RunState, name: str) -> bool:
-    """Whether a node's answer is marked, and is with its agent for that."""
-    return name in state.rulebook.checks and state.nodes[name].state not in SETTLED

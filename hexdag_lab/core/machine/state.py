@@ -152,7 +152,8 @@ NO_RULES = Rulebook()
 
 def answer_key(node: str, answer: CodeAnswer) -> str:
     """Identify an answer as its agent has given it. A decision gives it another option, but does not change this."""
-    return text_digest("\n".join([node, answer.question, answer.notes, answer.result_digest, answer.words]))
+    task = (node, answer.question, answer.notes, answer.rules, answer.instructions or "")
+    return text_digest("\n".join([*task, answer.source_digest, answer.result_digest, answer.words]))
 
 
 _PLANNING = ("plan", "message")  #: the turns in which an agent plans what a person has asked for
@@ -359,14 +360,14 @@ class RunState(NamedTuple):
     def policy_for(self, proposal: Proposal) -> Policy:
         """Return the policy that decides a proposal, which is usually the run's own."""
         if proposal.is_answer:
-            return for_answers.policy_for_answer(self.policy, proposal.cast())
+            return for_answers.policy_for_answer(self.rules_under(proposal).policy, proposal.cast())
         if proposal.is_goal_note:
             return Both(())  # no rule objects
         change = proposal.changeset
         is_about_notes = change.notes and (change.noted or change.unnoted)  # a revert has `notes` too
         voters = proposal.electorate  # None until the vote opens
         if is_about_notes and voters is not None:
-            return policy_for_note(self.policy, voters, self.readers_of_note(proposal))
+            return policy_for_note(self.rules_under(proposal).policy, voters, self.readers_of_note(proposal))
         if self.earlier_rules:  # a queue's policies or catalog were replaced, perhaps after this vote had opened
             return self._policy_after_new_rules(proposal)
         if voters is not None and self._needs_decision_on(proposal):

@@ -15,14 +15,14 @@ from hexdag_lab.core.dag.rules import decided_line, with_line
 from hexdag_lab.core.machine import rules
 from hexdag_lab.core.machine.decisions import choice_of
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.machine.trials.readings import options_for, options_in
+from hexdag_lab.core.machine.trials.readings import options_for, options_in, readings_of
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.runs.computation import TaskRules
 from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.runtime.publish.run_view import RunView
 
 from .finding_data import AssumptionBox, MovedAnswer, ShownAssumption, ShownDecision, ShownReading
-from .readings import DecisionPreviewData, ReadingOutcome, preview_parts, shown_assumptions, shown_preview
+from .readings import DecisionPreviewData, ReadingOutcome, other_outcomes, preview_parts, shown_preview
 
 MAX_NAMED = 8  #: nodes in a sentence
 MAX_UNFOLDED = 10  #: answers of a preview that bring their whole result, which may have pictures
@@ -37,21 +37,23 @@ def box_of_node(view: RunView, node: str, *, is_hidden: bool) -> AssumptionBox |
         return None
     # That a reading gives the same would already say something about a hidden result.
     has_readings = rec.state is NodeState.SUCCEEDED and not is_hidden
-    readings = {each["name"]: each for each in shown_assumptions(view, node)} if has_readings else {}
+    readings = readings_of(state, node) if has_readings else {}
     in_file = rules.disagreements(state, node)
     lines = []
+    is_due = False
     for name, assumption in written.items():
-        outcomes = {each["option"]: each["outcome"] for each in readings[name]["readings"]} if name in readings else {}
+        outcomes = other_outcomes(view, node, readings[name]) if name in readings else {}
+        if any(outcome["state"] == "missing" for outcome in outcomes.values()):
+            is_due |= not readings[name].waits_for_click
         line = _line(answer, assumption, outcomes)
         if name in in_file:
             line["remark"] = f"{rules.rules_file(state)} disagrees: it has “{_plain(in_file[name])}”."
         line["is_folded"] = _may_fold(line)
         lines.append(line)
-    due = (each for each in readings.values() if not each["needs_click"])
     return {
         "all": lines,
         "fold": _describe_folded(lines),
-        "is_due": any(reading["outcome"]["state"] == "missing" for each in due for reading in each["readings"]),
+        "is_due": is_due,
         "may_decide": not state.finished,
         "result_id": f"{rec.fence} {[each.option for each in written.values()]}",
     }
@@ -152,6 +154,8 @@ def preview_of_proposal(view: RunView, proposal: Proposal) -> ShownDecision | No
     file = rules.rules_file(state)
     if proposal.terminal:
         about = f"{file} does not have this line yet. The lab that runs the questions writes it as soon as it can."
+        if state.finished:
+            about = f"{file} does not have this line, and a finished run writes none. Add it by hand."
         return _decision(view, {}, line, about) | {"headline": "", "is_unwritten": True}
     if proposal.changeset.intent.choice is not None:
         return _decision(view, options_in(state, proposal), line, _describe_line(state, line))

@@ -8,7 +8,7 @@ from typing import Literal, TypedDict
 
 from hexdag_lab.core.machine.hiding import NOT_SHOWN, may_quote_hidden
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.machine.trials.readings import Options, error_of, kept_reading, preview_plan, readings_of
+from hexdag_lab.core.machine.trials.readings import AssumptionReadings, Options, error_of, kept_reading, preview_plan
 from hexdag_lab.core.machine.trials.record import TrialPlan
 from hexdag_lab.core.runs.run import SETTLED, NodeRecord, Tried
 from hexdag_lab.runtime.publish import run_view
@@ -40,21 +40,6 @@ class ReadingOutcome(TypedDict):
     then: str
 
 
-class ReadingData(TypedDict):
-    option: str
-    outcome: ReadingOutcome
-
-
-class AssumptionData(TypedDict):
-    name: str
-    question: str
-    option: str
-    is_decided: bool
-    needs_click: bool
-    changes_result: bool
-    readings: list[ReadingData]  # of the other options
-
-
 class PreviewedAnswer(TypedDict):
     node: str
     outcome: ReadingOutcome
@@ -76,33 +61,11 @@ class DecisionPreviewData(TypedDict):
     others: list[NodeBelow]
 
 
-def shown_assumptions(view: RunView, node: str) -> list[AssumptionData]:
-    shown: list[AssumptionData] = []
-    for name, readings in readings_of(view.state, node).items():
-        written = readings.assumption
-        others = [
-            ReadingData(option=option, outcome=_outcome(view, node, readings.present, readings.tried.get(option)))
-            for option in written.options
-            if option != written.option
-        ]
-        shown.append(
-            {
-                "name": name,
-                "question": written.question,
-                "option": written.option,
-                "is_decided": readings.is_decided,
-                "needs_click": readings.waits_for_click,
-                "changes_result": any(other["outcome"]["state"] in ("changed", "failed") for other in others),
-                "readings": others,
-            }
-        )
-    return shown
-
-
-def reading_parts(view: RunView, node: str, name: str, option: str) -> list[ResultPart]:
-    """Return the result of one reading, with its changes marked; nothing until it is there."""
-    readings = readings_of(view.state, node).get(name)
-    return [] if readings is None else _marked_parts(view, node, readings.present, readings.tried.get(option))
+def other_outcomes(view: RunView, node: str, readings: AssumptionReadings) -> dict[str, ReadingOutcome]:
+    """Return what each other option of an assumption gives."""
+    written = readings.assumption
+    others = (option for option in written.options if option != written.option)
+    return {option: _outcome(view, node, readings.present, readings.tried.get(option)) for option in others}
 
 
 def shown_preview(view: RunView, options: Options) -> DecisionPreviewData:
@@ -124,7 +87,12 @@ def shown_preview(view: RunView, options: Options) -> DecisionPreviewData:
 def preview_parts(view: RunView, options: Options, node: str) -> list[ResultPart]:
     """Return the result that a decision would give an answer, with its changes marked; nothing until it is there."""
     plan, _ = preview_plan(view.state, options)
-    return _marked_parts(view, node, view.state.nodes.get(node), _tried_in(view.state, plan).get(node))
+    present, tried = view.state.nodes.get(node), _tried_in(view.state, plan).get(node)
+    if present is None or tried is None or present.result is None or tried.result is None:
+        return []
+    if may_quote_hidden(view.dag, node):
+        return [remark(f"Its result is {NOT_SHOWN}.")]
+    return compare_results(*_parts_of_both(view, node, present, tried)).parts
 
 
 def _tried_in(state: RunState, plan: TrialPlan) -> Mapping[str, Tried]:
@@ -190,14 +158,6 @@ def _change(view: RunView, node: str, present: Computed, tried: Tried) -> Tellin
 def _known_change(*key: object) -> list[TellingChange | None]:
     """Return a list to fill. A screen asks for each change at each update of its run."""
     return []
-
-
-def _marked_parts(view: RunView, node: str, present: Computed | None, tried: Tried | None) -> list[ResultPart]:
-    if present is None or tried is None or present.result is None or tried.result is None:
-        return []
-    if may_quote_hidden(view.dag, node):
-        return [remark(f"Its result is {NOT_SHOWN}.")]
-    return compare_results(*_parts_of_both(view, node, present, tried)).parts
 
 
 def _parts_of_both(

@@ -15,6 +15,7 @@ from hexdag_lab.core.base.errors import NoRetry, SchemaError
 from hexdag_lab.core.base.secrets import masked_text, masked_words
 from hexdag_lab.core.dag.answer import REPAIR, steer_call
 from hexdag_lab.core.dag.code.proposed_text.answer_function import parameters_in, python_name
+from hexdag_lab.core.dag.deciding import assumptions_of
 from hexdag_lab.core.runs.failure import OPTION_FAILED, Failure
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.serialization import stored, values
@@ -72,7 +73,11 @@ def keep_blob(ctx: RunContext, services: WorkerServices, data: bytes) -> str:
 
 def call_answer(ctx: RunContext, scratch: Scratch, source: str) -> CodeOutcome:
     """Call an answer's function in the sandbox. Its value has to fit the node's return annotation."""
-    parameters = tuple(parameter.name for parameter in parameters_in(source, ctx.node))
+    assert ctx.task.computation is not None
+    answer = ctx.task.computation.answer
+    # The run may have got an input with the name of an assumption since, which must not pass for its option.
+    assumptions = assumptions_of(answer, ctx.node) if answer is not None and answer.source == source else {}
+    parameters = tuple(each.name for each in parameters_in(source, ctx.node) if each.name not in assumptions)
     outcome = scratch.call_function(source, python_name(ctx.node), parameters)
     if outcome.error:
         return outcome

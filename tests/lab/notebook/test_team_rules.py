@@ -90,6 +90,16 @@ def test_any_other_reply_is_a_new_answer_and_a_revert_brings_the_mark_back(ask, 
     assert (run.wait(PATIENCE)["double"], marked(run)) == (12, ["double", "total"])
 
 
+def test_a_new_answer_with_the_value_and_words_of_a_kept_one_is_not_marked(ask, team):  # noqa: F811
+    team.analyst._script = lambda prompt: "That is it." if "I have tried" in prompt else analyst(prompt)
+    ask(TOTAL)
+    FILE.write_text("Amounts are in euros.")
+    ask(TOTAL)
+    FILE.write_text("Always <sum(sorted(sales))>")
+    run = ask(TOTAL)
+    assert ("sorted" in run.source("total"), marked(run)) == (True, [])
+
+
 def test_a_new_answer_repeats_no_effect_unasked(ask, notebook):
     mail = "@hx.node(effects=True)\ndef mail(total):\n    return total"
     run = ask(TOTAL, mail)
@@ -175,6 +185,7 @@ def test_a_line_edited_by_hand_needs_the_votes_of_the_policy(ask, notebook):
     proposal.vote("bob", "reject")
     notebook.cell(REVENUE)
     assert (run.inbox(), run.result("revenue"), FILE.read_text()) == ([], 5, SUBTRACTED)
+    assert violations(run.state) == []  # the answer has passed under the earlier policy
 
 
 def test_a_misspelt_option_is_named_and_never_passed(ask, notebook):
@@ -237,3 +248,22 @@ def test_a_file_that_cannot_be_written_loses_no_decision(ask, notebook, monkeypa
             run.decide("refunds", "ignored").wait(PATIENCE)
     notebook.cell(REVENUE)
     assert (run.wait(PATIENCE)["revenue"], FILE.read_text()) == (6, f"{IGNORED}\n")
+
+
+def test_a_note_is_remembered_in_a_run_without_an_analyst(notebook):
+    with hx.Lab(pool="inline", store="memory://") as lab:
+        run = lab.start(hx.Dag.of(hx.node(lambda: len(hx.context().notes()), name="count")), policy="solo")
+        run.wait(PATIENCE)
+        run.steer("count", "Amounts are in euros.", remember=True).wait(PATIENCE)
+        assert FILE.read_text() == run.rules == "- Amounts are in euros.\n"
+
+
+def test_a_line_that_is_due_is_written_before_its_run_is_finished(ask):
+    run = ask(REVENUE)
+    FILE.mkdir()
+    with pytest.warns(UserWarning, match="cannot be written"):
+        run.decide("refunds", "ignored").wait(PATIENCE)
+    run.wait(PATIENCE)
+    FILE.rmdir()
+    run.finish()
+    assert FILE.read_text() == f"{IGNORED}\n"

@@ -31,7 +31,7 @@ def answer_in(proposal: Proposal) -> CodeAnswer:
 
 def review_of(state: RunState, proposal: Proposal, viewer: str | None = None) -> AnswerReview:
     """Return the state of an answer's vote, as far as `viewer` may know it. None sees sealed ballots too."""
-    vote = policy_for_answer(state.policy, proposal.cast())
+    vote = policy_for_answer(state.rules_under(proposal).policy, proposal.cast())
     ballots = [ballot for ballot in proposal.seen_by(viewer, vote) if ballot.present]
     approvers = tuple(ballot.voter for ballot in ballots if ballot.choice is Choice.APPROVE)
     why_owner: WhyOwner = ""

@@ -15,7 +15,7 @@ from hexdag_lab.lab.admin.storage_admin import audit
 from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.lab.readings import NO_LEADER, request_preview, request_readings
 from hexdag_lab.runtime.pools.inline import InlinePool
-from hexdag_lab.views.model.readings import preview_parts, shown_assumptions, shown_preview
+from hexdag_lab.views.model.readings import other_outcomes, preview_parts, shown_preview
 
 from .answered import answered, question
 from .kit import COMPUTES, add_analyst, python, sales_of
@@ -39,8 +39,13 @@ def count_asked(run):
     return sum(isinstance(event, ev.ReadingAsked) for event in run.feed.events)
 
 
+def readings_of_north(run):
+    return readings.readings_of(run.state, "answer")["north"]
+
+
 def outcome(run):
-    return shown_assumptions(run.view, "answer")[0]["readings"][0]["outcome"]
+    [found] = other_outcomes(run.view, "answer", readings_of_north(run)).values()
+    return found
 
 
 def await_quiet(run):
@@ -94,7 +99,7 @@ def test_new_data_and_another_decision_outdate_the_readings(lab, serve):
     run.wait(120)
     asked = count_asked(run)
     assert (request_readings(run, "answer"), count_asked(run)) == ("", asked)
-    assert shown_assumptions(run.view, "answer")[0]["needs_click"]
+    assert readings_of_north(run).waits_for_click
     north = run.assumptions("answer")["north"]
     assert (north.option, north.decided, north.results) == ("ignored", True, {"counts": 30, "ignored": 20})
 
@@ -216,6 +221,6 @@ def test_the_readings_of_a_slow_answer_wait_for_a_click(lab, serve, monkeypatch)
     monkeypatch.setattr(readings, "MAX_UNASKED_SECONDS", 0.4)
     run, _ = answered(lab, serve, code=code_of(f"time.sleep(0.5) or {UNITS}"))
     request_readings(run, "answer")
-    assert (shown_assumptions(run.view, "answer")[0]["needs_click"], count_asked(run)) == (True, 0)
+    assert (readings_of_north(run).waits_for_click, count_asked(run)) == (True, 0)
     request_readings(run, "answer", "north")
-    assert (shown_assumptions(run.view, "answer")[0]["needs_click"], count_asked(run)) == (False, 1)
+    assert (readings_of_north(run).waits_for_click, count_asked(run)) == (False, 1)

@@ -39,6 +39,7 @@ from hexdag_lab.core.dag.code.syntax import (
     lines_of,
     parsed,
 )
+from hexdag_lab.core.dag.deciding import assumptions_of
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.structure.entry import Entry
 from hexdag_lab.core.dag.tasks import ESCAPED_INPUTS, is_task, task_of
@@ -102,7 +103,8 @@ def as_function(
     upstreams = {wire.up if wire.param == MANY else wire.param: wire.up for wire in entry.wires if wire.param}
     all_sources = {_UNESCAPED.get(param, param): source for param, source in {**run_inputs, **upstreams}.items()}
     variables = python_names(all_sources)
-    sources = {variables[param]: source for param, source in all_sources.items() if variables[param] in parameters}
+    input_names = set(parameters) - assumptions_of(spec.answer, spec.name).keys()
+    sources = {variables[param]: source for param, source in all_sources.items() if variables[param] in input_names}
     values = _values(spec, [param for param in parameters if param not in sources])
     filled = [param for param in parameters if param in sources or param in values]
 
