@@ -219,7 +219,7 @@ class _Cards:
         before, index = self._latest.get(proposal.id, (None, -1))
         if before is proposal and proposal.terminal:
             return index
-        card = decision(state, proposal, state.at, self._viewer) | {"live": False, "deadline": None}
+        card: dict[str, Any] = decision(state, proposal, state.at, self._viewer) | {"live": False, "deadline": None}
         if "answer" in card and self._quotes_private_table(state, proposal.answered_node):
             card["answer"] = card["answer"] | {"inputs": ""}
         card = self._diffs.shared(card, f"run.proposal({proposal.id!r}).diff")
