@@ -29,6 +29,7 @@ def line(now, then):
         (LOST, LOST.assign(lost=[131, 121]), "Q4, lost: 174 → 121"),
         (LOST, LOST[::-1], None),
         (PLANS, PLANS.assign(a=0, b=0), "6 of 9 values"),
+        (PLANS, PLANS + 1, "9 of 9 values (basic, a: 1 → 2)"),
         (PLANS[1:], PLANS, "1 row new"),
         (PLANS, PLANS[1:].assign(a=[2, 0]), "1 of 6 values, 1 row gone"),
     ],

@@ -6,11 +6,13 @@ What its answers record comes first, so that a revert or a rejection holds. A li
 from __future__ import annotations
 
 from collections import defaultdict
+from collections.abc import Iterable
 
 from hexdag_lab.core.dag.deciding import KnownAssumption, assumptions_of
 from hexdag_lab.core.dag.rules import decided_lines
 
 from . import answers
+from .proposals.answer_reviews import answer_in
 from .rules import rules_of_task, writes_rules
 from .state import RunState
 
@@ -25,10 +27,12 @@ def known_assumptions(state: RunState, node: str) -> tuple[KnownAssumption, ...]
 def known_to_task(state: RunState, node: str) -> tuple[KnownAssumption, ...]:
     """Return them as they were when a node's task began, since a replay of its conversation needs the same prompt."""
     rules = rules_of_task(state, node)
-    return _known(state, node, rules.version or state.version, rules.text)
+    return _known(state, node, rules.version or state.version, rules.text, rules.open_answers)
 
 
-def _known(state: RunState, node: str, version: int, rules: str) -> tuple[KnownAssumption, ...]:
+def _known(
+    state: RunState, node: str, version: int, rules: str, open_answers: Iterable[str] = ()
+) -> tuple[KnownAssumption, ...]:
     lines = decided_lines(rules)
     known = _in_version(state, version, rules)
     for key in lines.keys() - known.keys():
@@ -38,6 +42,10 @@ def _known(state: RunState, node: str, version: int, rules: str) -> tuple[KnownA
             earlier = (_in_version(state, number, "").get(key) for number in range(version, 0, -1))
             if (latest := next(filter(None, earlier), None)) is not None and latest.decided is not None:
                 known[key] = latest
+    # Under *Run All*, many answers are still with their reviewers. A later one should take up their names too.
+    for proposal in (state.proposals[id_] for id_ in open_answers):
+        for name, written in assumptions_of(answer_in(proposal), proposal.answered_node).items():
+            known.setdefault((name, written.question), KnownAssumption(name, written.question, written.options))
     spec = state.versions[version - 1].dag.nodes.get(node)
     if spec is not None and spec.answer is not None:
         for name, written in assumptions_of(spec.answer, node).items():

@@ -26,7 +26,9 @@ def rules_of_task(state: RunState, name: str) -> TaskRules:
     seat = state.seats.get(state.dag.nodes[name].agent or "")
     if seat is None or not state.has_analyst:
         return TaskRules()
-    first = state.rulebook.tasks.get(name) or TaskRules(state.rulebook.text, state.version)
+    if (first := state.rulebook.tasks.get(name)) is None:
+        others = (proposal for proposal in state.open_proposals() if proposal.is_answer and proposal.node != name)
+        first = TaskRules(state.rulebook.text, state.version, open_answers=tuple(proposal.id for proposal in others))
     return first._replace(instructions=seat.instructions)
 
 

@@ -61,6 +61,7 @@ class TaskRules(NamedTuple):
     version: int = 0  #: of the graph at that time
     instructions: str | None = None  #: those of an agent that computes
     changes: tuple[str, ...] = ()  #: if its answer is to be checked: "+ a new line", "- an old line"
+    open_answers: tuple[str, ...] = ()  #: the proposals of the other answers that were under review at that time
 
 
 class SentBack(NamedTuple):

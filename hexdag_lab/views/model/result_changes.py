@@ -66,9 +66,10 @@ def most_telling_change(later: Sequence[ResultPart], earlier: Sequence[ResultPar
         if counts[f"{how} {noun}s"]
     ]
     if 0 < len(changes) <= MAX_SINGLED and not shapes and not counts["cut"]:
-        largest = max(map(_size_of, changes))
-        return next(change for change in changes if _size_of(change) >= NEARLY * largest)
+        return _largest(changes)
     values = f"{counts['changed values']:,} of {counted(counts['values'], 'shown value' if counts['cut'] else 'value')}"
+    if changes and counts["changed values"] == counts["values"]:  # the count alone would be the same for each option
+        values += f" ({_largest(changes).text})"
     clauses = [values] if counts["changed values"] else []
     clauses += [*shapes, *(f"another {noun}" for noun in ("chart", "text") if counts[f"{noun}s"])]
     return TellingChange(", ".join(clauses)) if clauses else None
@@ -90,6 +91,11 @@ def _changed_values(part: ResultPart, earlier: ResultPart) -> Iterator[TellingCh
         names = [part["name"], *(row[label] for label in labels), "" if has_one_column and head == "value" else head]
         texts = (", ".join(filter(None, names)), text, row[place])
         yield TellingChange(*(shortened(text, MAX_QUOTED) for text in texts))
+
+
+def _largest(changes: Sequence[TellingChange]) -> TellingChange:
+    size = max(map(_size_of, changes))
+    return next(change for change in changes if _size_of(change) >= NEARLY * size)
 
 
 def _size_of(change: TellingChange) -> float:

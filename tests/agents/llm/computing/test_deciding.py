@@ -164,6 +164,22 @@ def test_an_answer_that_is_under_way_takes_the_decision(team, held, is_new):
     assert "nobody has reviewed" in "".join(shown["byline"])
 
 
+def test_a_task_is_told_the_assumptions_of_an_answer_under_review(team):
+    team.review()
+    team.reviewer.close()
+    run = team.start(a=10)
+    assert team.reviewer.reached.wait(PATIENCE)
+    team.analyst.close()
+    run.propose(run.dag.add_node(hx.task("analyst", "Take <20>", name="b")))
+    assert team.analyst.reached.wait(PATIENCE)
+    assert any(
+        REFUNDS in each.prompt for each in team.server.asked if "Take <20>" in each.prompt and "def b(" in each.prompt
+    )
+    team.analyst.opened.set()
+    team.reviewer.opened.set()
+    assert run.wait(PATIENCE) == {"a": 10, "b": 20}
+
+
 def test_a_decision_outlasts_its_answers(team):
     run = team.start(a=10)
     run.wait(PATIENCE)
