@@ -459,7 +459,9 @@ def _about_answer(event: ev.AnyEvent, proposal: Proposal | None) -> str | None:
         case ev.TrialStarted() | ev.NodeTried():
             return ""
         case ev.VersionCommitted():
-            return f"v{event.version}: {proposal.node} gets the code and words of {proposal.by}"
+            answer = proposal.changeset.new_specs[proposal.answered_node].answer
+            parts = "code and words" if answer is not None and answer.source else "words"
+            return f"v{event.version}: {proposal.node} gets the {parts} of {proposal.by}"
     return None
 
 

@@ -45,6 +45,7 @@ def test_a_memo_is_told_once_and_then_marked_for_its_reviewer(lab, serve, analys
     assert writer.asked[1].prompt.count("1.9 million") > writer.asked[1].prompt.count(INVENTED)
     assert reviewer.asked[-1].prompt.count("1.9 million") == 2
     assert (run.unsupported("memo"), run.unsupported("total")) == (["1.9 million"], [])
+    assert "gets the words of writer" in str(run.story("memo"))
     finding = finding_of(run.view, "memo")
     assert (finding["remarks"], [review["voter"] for review in finding["reviews"]]) == ([], ["reviewer"])
 
