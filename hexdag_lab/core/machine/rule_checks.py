@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from hexdag_lab.core.base.errors import NotAllowed
 from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.core.runs.failure import Failure
 from hexdag_lab.core.runs.run import SETTLED, NodeState
 
 from . import events as ev
@@ -47,10 +48,14 @@ def begin_checks(step: Step, message: ms.CheckAnswers) -> None:
         return step.reply(refusal)
     for name in message.nodes:
         if needs_check(step.state, name):
-            submitted = [name] if step.state.nodes[name].submitted else []
-            step.take_back([*submitted, *step.submitted_below([name])], f"{name} is checked against the rules")
+            _take_back(step, name, f"{name} is checked against the rules")
             step.emit(ev.AnswerCheckBegan, node=name, version=step.state.version, by=message.by)
     return step.reply(step.state.seq)
+
+
+def _take_back(step: Step, name: str, why: str) -> None:
+    submitted = [name] if step.state.nodes[name].submitted else []
+    step.take_back([*submitted, *step.submitted_below([name])], why)
 
 
 def needs_check(state: RunState, name: str) -> bool:
@@ -83,3 +88,10 @@ def as_check(state: RunState, task: Task) -> Task:
 def keep_answer(step: Step, message: ms.Suspended) -> None:
     if step.current(message) is not None:
         step.emit(ev.AnswerCheckEnded, node=message.node, version=step.state.version)
+
+
+def abandon_checks(step: Step, failure: Failure) -> None:
+    """End the checks that no model will answer. Their answers keep their values and their marks."""
+    for name in step.state.rulebook.checks:
+        _take_back(step, name, failure.message)
+        step.emit(ev.AnswerCheckEnded, node=name, version=step.state.version, failure=failure)

@@ -118,6 +118,28 @@ def test_the_value_fits_the_data_and_the_mark_stays_if_no_model_answers(ask, not
     assert (notebook.get("double.result()"), marked(run), run.stale) == (value, marks, {})
 
 
+@pytest.mark.parametrize(("data", "value"), [("", 12), ("sales = [10]", 20)])
+@pytest.mark.filterwarnings("ignore:.*failed to vote")  # on the increase
+def test_a_check_that_gets_no_money_leaves_the_mark_and_a_value_that_fits(ask, notebook, data, value):
+    ask(TOTAL, DOUBLE, live="budget=hx.Budget(cost=1)", lab="models=hx.Models(prices={'scripted': (0, 0)})")
+    run = ask(data, live="budget=hx.Budget(cost=1)", lab="models=hx.Models(prices={'scripted': (9000, 9000)})")
+    FILE.write_text("Amounts are in euros.")
+    notebook.cell(TOTAL)
+    [increase] = run.wait_for_inbox(PATIENCE)
+    increase.vote(run.state.owner, "reject")
+    assert (run.wait(40)["double"], marked(run), violations(run.state)) == (value, ["double", "total"], [])
+
+
+def test_a_cancelled_check_leaves_value_and_mark(ask, notebook, team):  # noqa: F811
+    run = ask(TOTAL, DOUBLE)
+    FILE.write_text("Always <max(sales)>")
+    team.reviewer.close()
+    notebook.cells(team.agent("reviewer"), TOTAL)
+    assert team.reviewer.reached.wait(PATIENCE)
+    run.cancel().wait(PATIENCE)
+    assert (run.results(), marked(run), violations(run.state)) == ({"double": 12, "total": 6}, ["double", "total"], [])
+
+
 def test_other_instructions_mark_and_fresh_words_wait_for_the_check(ask, notebook, team):  # noqa: F811
     run = ask(TOTAL)
     notebook.cell(team.agent().replace("python=True", "python=True, instructions='Always <max(sales)>'"))

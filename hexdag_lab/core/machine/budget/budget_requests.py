@@ -14,6 +14,7 @@ from math import ceil
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.wording import dollars
 from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.machine import rule_checks
 from hexdag_lab.core.machine.execution.cleanup import to_clean_up
 from hexdag_lab.core.machine.execution.run_control import end_run, pause
 from hexdag_lab.core.machine.model_calls import estimates
@@ -22,8 +23,9 @@ from hexdag_lab.core.machine.proposals import proposals as proposal_rules
 from hexdag_lab.core.machine.state import RunState, declares_cost
 from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
-from hexdag_lab.core.runs.budget import Budget
+from hexdag_lab.core.runs.budget import OVER_BUDGET, Budget
 from hexdag_lab.core.runs.estimate import Draws, Pace, draws_for, makespans, spread
+from hexdag_lab.core.runs.failure import Failure
 from hexdag_lab.core.runs.model_calls import ASSUMED_RATES, advise_price
 from hexdag_lab.core.runs.run import RunStatus
 from hexdag_lab.core.votes.agent import LAB
@@ -45,10 +47,14 @@ def watch(step: Step) -> None:
     if state.budget is None or state.resting or state.ending:
         return
     if state.status is RunStatus.PAUSED and state.short is not None:
+        is_refused = not any(state.proposals[id_].raises is not None for id_ in state.open)
+        if is_refused and not state.rulebook.checks.keys().isdisjoint(state.ledger.refused):
+            rule_checks.abandon_checks(step, Failure(OVER_BUDGET, "the budget was not raised"))
+            state = step.state
         if _fits(state, state.budget, step.at):
             apply_proposal.relieve(step, ASKER, "the remaining work fits into the budget")
             missed_reviews.ask_unpaid_reviewers(step)
-        elif to_clean_up(state) and not any(state.proposals[id_].raises is not None for id_ in state.open):
+        elif to_clean_up(state) and is_refused:
             end_run(step, ASKER, RunStatus.FAILED, "the budget was not raised")
         return
     if state.status is not RunStatus.RUNNING or not state.limited:

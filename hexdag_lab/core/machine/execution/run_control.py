@@ -12,6 +12,7 @@ from __future__ import annotations
 from hexdag_lab.core.machine import effects as ef
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine import rule_checks
 from hexdag_lab.core.machine.budget.limits import counts_dollars
 from hexdag_lab.core.machine.queues.table import is_stage
 from hexdag_lab.core.machine.state import RunState
@@ -19,6 +20,7 @@ from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.proposals.proposal import Check, Proposal
 from hexdag_lab.core.proposals.steer import End, Move
 from hexdag_lab.core.runs.budget import Budget
+from hexdag_lab.core.runs.failure import Failure
 from hexdag_lab.core.runs.run import SETTLED, NodeRecord, NodeState, RunStatus
 
 from .attempt_failures import lost
@@ -67,6 +69,7 @@ def end_run(step: Step, by: str, status: RunStatus, why: str) -> None:
         step.emit(ev.ProposalWithdrawn, proposal=id_, why=why, by=by)
     for turn in step.state.discussion.open:
         step.emit(ev.TurnEnded, agent=turn.agent, turn=turn.id, state="dropped", why=why)
+    rule_checks.abandon_checks(step, Failure("Cancelled", why))
     kept = () if step.state.ending else to_clean_up(step.state)
     step.recall(sorted(set(step.state.nodes).difference(kept)))
     step.emit(ev.RunEnding if kept else ev.RunFinished, status=status, by=by)

@@ -341,6 +341,7 @@ CALL_FOLLOW_UPS: dict[type, Callable[[RunState, RunState, Any], RunState]] = {
     ev.ItemsReported: _items_reported,
     ev.NodeReused: lambda before, state, e: _begin_pass(state, e.node),
     ev.VersionCommitted: _version_committed,
+    ev.AnswerCheckEnded: lambda before, state, e: _without_refusals(state, [e.node]),
     ev.RunResumed: _resumed,
     ev.RunWoken: _resumed,
     ev.StudyExtended: _resumed,
