@@ -46,7 +46,8 @@ def expected_calls(state: RunState, proposal: Proposal) -> ExpectedCalls | None:
     for name in {*effect.start, *effect.restart, *effect.rerun}:
         own = state.nodes.get(name)
         spec = proposal.changeset.new_specs.get(name) or state.dag.nodes.get(name)
-        asks_again = name in proposal.changeset.nodes or name in proposal.changeset.notes
+        is_edited = name in proposal.changeset.nodes and proposal.changeset.intent.choice is None
+        asks_again = is_edited or name in proposal.changeset.notes
         if spec is not None and (proposal.is_answer or (spec.answer_code and not asks_again)):
             continue  # its code runs without a model
         if own is not None and _has_run(own):

@@ -7,6 +7,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.machine.decisions import change_for, choice_of
+from hexdag_lab.core.machine.model_calls.expected import expected_calls
 from hexdag_lab.core.machine.proposals.answer_reviews import approvers_of
 from hexdag_lab.lab.admin.storage_admin import audit
 from hexdag_lab.lab.lab import connection_of
@@ -178,6 +179,14 @@ def test_a_task_is_told_the_assumptions_of_an_answer_under_review(team):
     team.analyst.opened.set()
     team.reviewer.opened.set()
     assert run.wait(PATIENCE) == {"a": 10, "b": 20}
+
+
+def test_the_card_of_a_decision_expects_no_call_of_a_model(team, lab):
+    lab.add_agent(hx.HumanAgent("bob"))
+    run = team.start(a=10)
+    run.wait(PATIENCE)
+    decision = run.decide("refunds", "ignored", by="bob")
+    assert (decision.state, expected_calls(run.state, run.state.proposals[decision.id])) == ("OPEN", None)
 
 
 def test_a_decision_outlasts_its_answers(team):
