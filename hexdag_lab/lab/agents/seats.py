@@ -59,7 +59,9 @@ def seat_of(agent: Agent, shipping: Shipping, keys: Keys, desk: str = "") -> Sea
     never_votes = agent.vote is None and not may_vote_by_hand
     computes = getattr(agent.run, "computes", False) is True
     verifies = getattr(agent.vote, "verifies", False) is True
-    runs_code = agent.run if computes else agent.vote if verifies else None
+    runs_code = agent.vote if verifies else None
+    if computes:
+        runs_code = agent.run
     weight = weight_of(0 if never_votes else agent.trust)
     return Seat(
         agent.id, Role(agent.role), weight, agent.family, frozenset(agent.capabilities), agent.human,

@@ -253,7 +253,9 @@ def _digest(top: str, kind: str, members: FolderMembers, by_time: bool) -> str:
     shared = len(fixed_part(top) if kind in PATTERNS else top)
     parts = []
     for path, found in members:
-        content = "" if found is None else _times(found, kind) if by_time else _content(path, found)
+        content = ""
+        if found is not None:
+            content = _times(found, kind) if by_time else _content(path, found)
         parts += [path[shared:], content]
     whole = _short("\0".join(parts))
     return f"{BY_TIME * by_time}{_size(members)}:{whole}"
