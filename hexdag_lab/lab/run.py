@@ -1827,8 +1827,8 @@ class Run:
         Args:
             path: The file to write.
             title: The heading. Defaults to the goal, or to the only question.
-            answers: The nodes to show, in this order. Defaults to all. A table of over 20 rows that feeds another
-                answer is shown only if it is named here.
+            answers: The nodes to show, in this order, without the run's history. Defaults to all. A table of over 20
+                rows that feeds another answer is shown only if it is named here.
             fresh: First ask for new words where they are old, and have answers checked against changed rules.
 
         Returns:

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 
 from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.answer import NEW_WORDS
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.discussion.events import TurnBegan
 from hexdag_lab.core.machine.explain.title import title_of
@@ -48,7 +49,8 @@ def _own_changes(state: RunState, proposal: Proposal) -> Iterator[PersonDecision
     change = proposal.changeset
     for name in change.noted:
         text = " ".join(note.text for note in change.notes[name].added)
-        yield _decision(proposal.at, proposal.by, "sent a note to", node_title(state.dag, name) + outcome, text)
+        if text != NEW_WORDS:  # nobody has written that note, and it decides nothing
+            yield _decision(proposal.at, proposal.by, "sent a note to", node_title(state.dag, name) + outcome, text)
     for name in change.unnoted:
         text = " ".join(note.text for note in change.notes[name].dropped)
         yield _decision(proposal.at, proposal.by, "removed a note from", node_title(state.dag, name) + outcome, text)

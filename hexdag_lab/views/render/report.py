@@ -21,7 +21,7 @@ from hexdag_lab.core.base.safe_text import visible
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import hiding
 from hexdag_lab.core.machine.events import AnyEvent
-from hexdag_lab.core.machine.evolve import evolve
+from hexdag_lab.core.machine.evolve import evolve, replayed
 from hexdag_lab.core.machine.explain.dry_runs import dry_run_note
 from hexdag_lab.core.machine.explain.outdated import outdated
 from hexdag_lab.core.machine.explain.story import seen_by, sentence
@@ -103,7 +103,13 @@ def report(
     is_private = cache(lambda node: view is not None and hiding.is_private(view.state, node))
     events = list(_without_private_text(events, is_private))
     lines = [line for line in lines if not is_private(line.node)]
-    private_tables = None if view is None else PrivateTables(view, options.answers)
+    if view is not None and options.answers is not None:  # the history would show the other answers too
+        state = with_marks(replayed(events), file_marks)
+        reading = report_text(
+            state, view.in_state(state).seen_by(viewer), all_decisions(state, events, viewer), options
+        )
+        return _page(reading)
+    private_tables = None if view is None else PrivateTables(view, None)
     results, diffs = None if view is None else ReportResults(view, private_tables), _Diffs()
     cards = _Cards(viewer, diffs, private_tables)
     frames, state = _frames(events, cards, results)
@@ -298,17 +304,22 @@ def _code(state: RunState, code: str) -> str:
     return shown
 
 
-def _page(reading: ReportOpening, data: Mapping[str, Any]) -> str:
+def _page(reading: ReportOpening, data: Mapping[str, Any] | None = None) -> str:
+    history = "" if data is None else _history(data)
     return f"""<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width">
 <meta http-equiv="Content-Security-Policy" content="{_POLICY}">
 <title>{escape(reading.title)}</title><style>{(STATIC / "report" / "reading.css").read_text("utf-8")}</style></head>
-<body><main>{reading.html}<div id="machinery">
-<noscript><p class="reading">Allow JavaScript to see how it ran: its graph, proposals and versions.</p></noscript>
-</div></main>
-<script type="application/json" id="data">{to_json(data)}</script>
-<script type="module">{bundle_text("report")}</script></body></html>
+<body><main>{reading.html}{history}</main></body></html>
 """
+
+
+def _history(data: Mapping[str, Any]) -> str:
+    return f"""<div id="machinery">
+<noscript><p class="reading">Allow JavaScript to see how it ran: its graph, proposals and versions.</p></noscript>
+</div>
+<script type="application/json" id="data">{to_json(data)}</script>
+<script type="module">{bundle_text("report")}</script>"""
 
 
 # -- The results in a report: the previews of all moments, within a number of bytes.

@@ -72,7 +72,8 @@ def report_text(
     if decisions:
         sections["Decisions of people"] = _decisions(decisions)
 
-    html = _header(state, subject, list(sections), sum(decision["is_no"] for decision in decisions))
+    noes = sum(decision["is_no"] for decision in decisions)
+    html = _header(state, subject, list(sections), noes, has_history=options.answers is None)
     for heading, body in sections.items():
         html += f'<section id="{_anchor(heading)}"><h2>{heading}</h2>{body}</section>'
     title = clean(subject, MAX_TITLE) or f"{state.run}: {status_text(state)}, v{state.version}"
@@ -104,7 +105,7 @@ def _anchor(heading: str) -> str:
     return f"the-{heading.split(maxsplit=1)[0].lower()}"
 
 
-def _header(state: RunState, subject: str, headings: Sequence[str], noes: int) -> str:
+def _header(state: RunState, subject: str, headings: Sequence[str], noes: int, *, has_history: bool) -> str:
     head = run_panel.header(state, {})
     html = f'<h1 dir="auto">{escape(shortened(subject, MAX_TITLE) or state.run)}</h1>'
     if len(subject) > MAX_TITLE:
@@ -117,8 +118,10 @@ def _header(state: RunState, subject: str, headings: Sequence[str], noes: int) -
     links = [f'<a href="#{_anchor(heading)}">{heading}</a>' for heading in headings]
     if noes:
         links[-1] += f' <span class="no">({counted(noes, "objection")})</span>'
+    if links and has_history:
+        links.append('<a href="#machinery">How it ran</a>')
     if links:
-        html += f'<div class="contents">{" · ".join(links)} · <a href="#machinery">How it ran</a></div>'
+        html += f'<div class="contents">{" · ".join(links)}</div>'
     return f"<header>{html}</header>"
 
 

@@ -39,6 +39,8 @@ def start(lab, serve, rows, *later_replies):
 def whole(run, **options):
     """Return all that the file has, also in its compressed frames."""
     page = run.report("report.html", **options).read_text()
+    if "answers" in options:
+        return page
     data = json.loads(re.search(r'id="data">(.*?)</script>', page)[1])
     return page + gzip.decompress(b64decode(data["history"])).decode()
 
@@ -62,7 +64,7 @@ def test_a_long_table_that_feeds_an_answer_is_nowhere_in_the_file_unless_it_is_n
 
     text = reading(run, title="For <b>Ann</b>", answers=["count", "clean"])
     assert text.index("For &lt;b&gt;Ann") < text.index("How many are there?") < text.index("Clean it.")
-    assert "Clean it." not in reading(run, answers=["count"])
+    assert not re.search("Clean it|It is clean|4,?321|<script", whole(run, answers=["count"]))
     for options, error in [
         ({"answers": ["cuont"]}, hx.UnknownNode),
         ({"answers": []}, ValueError),
@@ -82,6 +84,7 @@ def test_a_long_table_that_feeds_an_answer_is_nowhere_in_the_file_unless_it_is_n
     text = reading(run, fresh=True)
     assert "Old words" not in text
     assert "Now that many." in text
+    assert "sent a note" not in text
 
 
 def test_a_short_table_is_shown(lab, serve):
