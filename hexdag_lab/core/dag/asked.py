@@ -39,7 +39,7 @@ def with_inputs_named(cell: str, taken: str, inputs: Sequence[str], questions: C
 
     `%%ask split(lost, ...)` becomes `%%ask split(lost, events)`. The dots stay if it names other `questions`."""
     match = _BRACKETS.fullmatch(cell)
-    names = [name.strip() for name in match[2].split(",") if name.strip()] if match else []
+    names = _names_in(match[2]) if match else []
     if match is None or taken not in names or DOTS not in names:
         return cell
     names.remove(DOTS)
@@ -48,6 +48,19 @@ def with_inputs_named(cell: str, taken: str, inputs: Sequence[str], questions: C
     if needs_dots:
         names.append(DOTS)
     return f"{match[1]}{', '.join(names)}{match[3]}"
+
+
+def is_same_question(cell: str, source: str, inputs: Sequence[str]) -> bool:
+    """Whether a cell still asks what it asked as `source`. `with_inputs_named` may have spelled out its dots since."""
+    new, old = _BRACKETS.fullmatch(cell.strip()), _BRACKETS.fullmatch(source.strip())
+    if new is None or old is None or DOTS not in _names_in(old[2]):
+        return cell.strip() == source.strip()
+    new_names, old_names = ({*_names_in(match[2]), DOTS} for match in (new, old))
+    return (new[1], new[3]) == (old[1], old[3]) and old_names <= new_names <= {*old_names, *inputs}
+
+
+def _names_in(brackets: str) -> list[str]:
+    return [name.strip() for name in brackets.split(",") if name.strip()]
 
 
 def is_question(spec: NodeSpec) -> bool:

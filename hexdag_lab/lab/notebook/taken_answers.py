@@ -18,6 +18,7 @@ import re
 import sys
 from collections.abc import Mapping, Sequence
 from functools import partial
+from pathlib import PurePath
 from typing import NamedTuple
 
 from hexdag_lab.core.base.errors import Refused
@@ -69,7 +70,8 @@ def take_answer(state: RunState, name: str, other_cells: Sequence[str], variable
         code = f"import hexdag_lab as hx\n{code}"
         arguments |= databases
     # In the sandbox the function had copies. Here it would change the user's own tables.
-    if changed := _changed_parameters(code, arguments.keys() - databases.keys()):
+    paths = {param for param, variable in arguments.items() if isinstance(variables.get(variable), PurePath)}
+    if changed := _changed_parameters(code, arguments.keys() - databases.keys() - paths):
         code = f"from copy import deepcopy\n{code}"
         arguments |= {param: f"deepcopy({arguments[param]})" for param in changed}
 

@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping, Sequence
 
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.dag.asked import is_same_question
 from hexdag_lab.lab import Run
 from hexdag_lab.lab.kernel import NEEDS_IPYKERNEL_7, deaf_in_cells
 from hexdag_lab.lab.notebook.questions import outdated_variables
@@ -88,9 +89,10 @@ class QuestionPart(RequestsPart):
     def _take_code(self, cells: Sequence[EditorCell]) -> TakenCode:
         name = self._node
         others = [cell for cell in cells if not cell["is_own"]]
-        taken = take_answer(self._reopen().state, name, [cell["text"] for cell in others], self._variables)
+        state = self._reopen().state
+        taken = take_answer(state, name, [cell["text"] for cell in others], self._variables)
         own = next((cell for cell in cells if cell["is_own"]), None)
-        if own is None or own["text"].strip() != self._source.strip():
+        if own is None or not is_same_question(own["text"], self._source, state.dag.nodes[name].input_order):
             remarks = [f"Where other cells have {name}.result(), write {name}."]
             if own is not None:
                 remarks.append("This cell was edited after it had run, so it stays as it is.")

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 from IPython.core.error import UsageError
 
-from hexdag_lab.core.dag.asked import with_inputs_named
+from hexdag_lab.core.dag.asked import is_same_question, with_inputs_named
 from hexdag_lab.core.machine.answers import answers_above
 from hexdag_lab.lab.notebook.questions import outdated_variables
 from hexdag_lab.lab.notebook.taken_answers import take_answer
@@ -175,6 +175,21 @@ def test_the_taken_code_of_a_follow_up_with_dots_gets_all_its_inputs(work):
 def test_taking_a_questions_code_spells_out_only_its_own_inputs(before, after):
     cell = "%%ask split({}) --agent b\nAnd (lost, ...)?"
     assert with_inputs_named(cell.format(before), "lost", ["events"], {"lost", "won"}) == cell.format(after)
+
+
+@pytest.mark.parametrize(
+    ("cell", "is_same"),
+    [
+        ("%%ask share(total, sales)\nCompute <total, sales>", True),
+        ("%%ask share(total, other)\nCompute <total, sales>", False),
+        ("%%ask share(sales)\nCompute <total, sales>", False),
+        ("%%ask share(total, sales)\nSomething else", False),
+    ],
+)
+def test_a_cell_whose_dots_were_spelled_out_can_still_be_taken(work, cell, is_same):
+    source = "%%ask share(total, ...)\nCompute <total, sales>"
+    work.cells(TOTAL, source)
+    assert is_same_question(cell, source, work.get("lab.live()").dag.nodes["share"].input_order) is is_same
 
 
 def test_tab_offers_three_dots_after_a_question(work):
