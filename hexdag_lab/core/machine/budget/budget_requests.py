@@ -44,14 +44,15 @@ def watch(step: Step) -> None:
     """Pause and ask if the run is at a limit; resume if the remaining work fits again, for example after nodes were
     removed."""
     state = step.state
-    if state.budget is None or state.resting or state.ending:
+    budget = state.budget
+    if budget is None or state.resting or state.ending:
         return
     if state.status is RunStatus.PAUSED and state.short is not None:
         is_refused = not any(state.proposals[id_].raises is not None for id_ in state.open)
         if is_refused and not state.rulebook.checks.keys().isdisjoint(state.ledger.refused):
             rule_checks.abandon_checks(step, Failure(OVER_BUDGET, "the budget was not raised"))
             state = step.state
-        if _fits(state, state.budget, step.at):
+        if _fits(state, budget, step.at):
             apply_proposal.relieve(step, ASKER, "the remaining work fits into the budget")
             missed_reviews.ask_unpaid_reviewers(step)
         elif to_clean_up(state) and is_refused:
@@ -60,13 +61,13 @@ def watch(step: Step) -> None:
     if state.status is not RunStatus.RUNNING or not state.limited:
         return
     is_short = step.exceeds_budget or _has_refused_calls(state) or lacks_money_to_begin(state)
-    lacks = _lacks(state, state.budget, step.at, is_short)
+    lacks = _lacks(state, budget, step.at, is_short)
     if lacks.empty:
         missed_reviews.ask_unpaid_reviewers(step)
         return
     pause(step, ASKER, lacks)
     if not any(state.proposals[id_].raises is not None for id_ in state.open):
-        _ask(step, state.budget, lacks)
+        _ask(step, budget, lacks)
 
 
 def _has_refused_calls(state: RunState) -> bool:
