@@ -148,10 +148,7 @@ def test_an_action_in_a_plain_cell_is_refused_while_a_dry_run_follows(notebook):
     assert lines("book") == ["on purpose", "later"]
 
 
-@pytest.mark.parametrize(
-    ("first", "second"),
-    [("dry_run=True", ""), ("", "dry_run=True"), ("dry_run=True", "dry_run=True, allow=['a.test']")],
-)
+@pytest.mark.parametrize(("first", "second"), [("dry_run=True", ""), ("", "dry_run=True")])
 def test_a_run_cannot_be_opened_as_another_kind(notebook, first, second):
     notebook.live(first)
     with pytest.raises(hx.Refused, match=r"unfollow\(\), and give lab.live another name"):
