@@ -26,6 +26,7 @@ def decide(
     only: nodes.NodeRef | Iterable[nodes.NodeRef] | None = None,
     by: Agent | str | None = None,
     reason: str = "",
+    in_reply_to: ProposalHandle | str = "",
 ) -> ProposalHandle:
     """Propose an option for an assumption, in all answers or in those of `only`."""
     state = connection.feed(run_id).state
@@ -40,7 +41,7 @@ def decide(
         _await_answers(connection, run_id, name, option, named_nodes)
     state = connection.feed(run_id).state
     change = change_for(state, choice_of(state, name, option, named_nodes))
-    return submit(connection, run_id, change, by=by, reason=reason, title=change.title)
+    return submit(connection, run_id, change, by=by, reason=reason, title=change.title, in_reply_to=in_reply_to)
 
 
 def _await_answers(

@@ -1430,6 +1430,7 @@ class Run:
         only: NodeRef | Iterable[NodeRef] | None = None,
         by: Agent | str | None = None,
         reason: str = "",
+        in_reply_to: proposal_api.ProposalHandle | str = "",
     ) -> proposal_api.ProposalHandle:
         """Propose an option for an assumption, in all answers that have it. They run again without a model.
 
@@ -1439,6 +1440,7 @@ class Run:
             only: The answers that get this option as their own, which later decisions for all leave alone.
             by: A person. Defaults to the lab's owner.
             reason: What voters read.
+            in_reply_to: An earlier proposal of the same proposer that this one replaces.
 
         Raises:
             NotAllowed: If `by` is not a person.
@@ -1447,7 +1449,7 @@ class Run:
         Example:
             >>> run.decide("refunds", "ignored")
         """
-        return deciding_api.decide(self._connection, self._checked().run, name, option, only, by, reason)
+        return deciding_api.decide(self._connection, self._checked().run, name, option, only, by, reason, in_reply_to)
 
     def remove_notes(
         self,

@@ -189,6 +189,17 @@ def test_the_card_of_a_decision_expects_no_call_of_a_model(team, lab):
     assert (decision.state, expected_calls(run.state, run.state.proposals[decision.id])) == ("OPEN", None)
 
 
+def test_a_revised_decision_replaces_the_open_one(team, lab):
+    lab.add_agent(hx.HumanAgent("bob"))
+    run = team.start(a=10, b=20)
+    run.wait(PATIENCE)
+    first = run.decide("refunds", "ignored", by="bob")
+    second = run.decide("refunds", "ignored", only="a", by="bob", in_reply_to=first)
+    assert (first.state, second.in_reply_to) == ("SUPERSEDED", first.id)
+    second.vote(lab.owner.id, "approve")
+    assert after(run, second) == {"a": 11, "b": 20}
+
+
 def test_a_decision_outlasts_its_answers(team):
     run = team.start(a=10)
     run.wait(PATIENCE)
