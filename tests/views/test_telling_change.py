@@ -32,6 +32,16 @@ def line(now, then):
         (PLANS, PLANS + 1, "9 of 9 values (basic, a: 1 → 2)"),
         (PLANS[1:], PLANS, "1 row new"),
         (PLANS, PLANS[1:].assign(a=[2, 0]), "1 of 6 values, 1 row gone"),
+        (
+            {"best": "pro", "plans": PLANS},
+            {"best": "plus", "plans": PLANS.assign(a=0, b=0)},
+            "best: pro → plus; in all, 6 of 9 values, another text",
+        ),
+        (
+            {"total": 8713, "plans": PLANS[1:]},
+            {"total": 10415, "plans": PLANS},
+            "total: 8,713 → 10,415; in all, 1 of 7 values, 1 row new",
+        ),
     ],
 )
 def test_the_most_telling_change(now, then, expected):

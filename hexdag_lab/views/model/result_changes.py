@@ -67,12 +67,18 @@ def most_telling_change(later: Sequence[ResultPart], earlier: Sequence[ResultPar
     ]
     if 0 < len(changes) <= MAX_SINGLED and not shapes and not counts["cut"]:
         return _largest(changes)
+    # A value beside the tables, such as a total or a winner, is usually what was asked for.
+    headlines = [change for part, old in pairs if "table" not in part for change in _changed_values(part, old)]
     values = f"{counts['changed values']:,} of {counted(counts['values'], 'shown value' if counts['cut'] else 'value')}"
-    if changes and counts["changed values"] == counts["values"]:  # the count alone would be the same for each option
+    has_all_changed = counts["changed values"] == counts["values"]
+    if changes and has_all_changed and not headlines:  # the count alone would be the same for each option
         values += f" ({_largest(changes).text})"
     clauses = [values] if counts["changed values"] else []
     clauses += [*shapes, *(f"another {noun}" for noun in ("chart", "text") if counts[f"{noun}s"])]
-    return TellingChange(", ".join(clauses)) if clauses else None
+    label = ", ".join(clauses)
+    if headlines:
+        label = f"{_largest(headlines).text}; in all, {label}"
+    return TellingChange(label) if label else None
 
 
 def _is_quotable(part: ResultPart) -> bool:
