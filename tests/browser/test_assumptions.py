@@ -41,6 +41,8 @@ def test_the_keyboard_decides_on_the_dashboard(lab, serve, pages, axe, tmp_path)
         line = row.get_by_role("group", name=NORTH)
         line.get_by_role("button", name="174 → 121").press("Enter")
         expect(line.get_by_text("3 of 3 answers move", exact=True)).to_be_visible(**SLOW)
+        line.get_by_role("button", name="show").first.click()
+        expect(line.locator(".moved-result small").first).to_contain_text("now ")  # nothing is decided yet
         assert faults(page, ".assumptions") == []
 
         line.get_by_role("button", name="Only this answer").press("Enter")

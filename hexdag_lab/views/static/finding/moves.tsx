@@ -72,7 +72,7 @@ function Moved({ of: { node, label, now, then, error, result } }: { of: MovedAns
       {isOpen && (
         <tr>
           <td colSpan={4} class="moved-result">
-            <Result parts={result} name={node} sides={["then", "now"]} />
+            <Result parts={result} name={node} sides={["with this option", "now"]} isPreview />
           </td>
         </tr>
       )}

@@ -15,6 +15,8 @@ type Props = {
   parts: ResultPart[];
   name?: string;
   sides?: [later: string, earlier: string] | undefined;
+  /** The result is what an option would give, so the one that it is compared with is not in the past. */
+  isPreview?: boolean;
   /** The numbers of a memo that are in no result. */
   unsupported?: string[];
 };
@@ -34,9 +36,9 @@ export function Result({ parts, ...rest }: Props) {
 }
 
 function Part(props: PartProps) {
-  const { part, sides } = props;
+  const { part, sides, isPreview } = props;
   const isShort = part.kind === "text" && part.text.length <= SHORT_TEXT && !part.text.includes("\n");
-  const since = sides && part.change === "has changed" ? ` since ${sides[1]}` : "";
+  const since = sides && !isPreview && part.change === "has changed" ? ` since ${sides[1]}` : "";
   return (
     <div class={`result-part is-${isShort ? "short" : part.kind}`}>
       {((part.name && part.has_heading !== false) || part.change) && (
@@ -49,16 +51,17 @@ function Part(props: PartProps) {
   );
 }
 
-function Body({ part, name = "result", sides = ["now", "earlier"], unsupported = [] }: PartProps) {
+function Body({ part, name = "result", sides = ["now", "earlier"], isPreview, unsupported = [] }: PartProps) {
+  const was = isPreview ? "now" : "was";
   const file = [name, part.name].filter(Boolean).join("-");
-  if (part.table) return <Sheet part={part} table={part.table} file={file} />;
+  if (part.table) return <Sheet part={part} table={part.table} file={file} was={was} />;
   if (part.picture) return <Pictures part={part} picture={part.picture} file={file} sides={sides} />;
   if (part.kind === "chart") return <Chart text={part.text} chart={part.chart as ChartData} />;
   if (part.kind === "remark") return <p class="dim">{part.text}</p>;
   if (part.kind === "number") {
     return (
       <p class="part-number">
-        {part.text} {part.earlier && <small>was {part.earlier}</small>}
+        {part.text} {part.earlier && <small>{`${was} ${part.earlier}`}</small>}
       </p>
     );
   }
@@ -72,7 +75,7 @@ function Body({ part, name = "result", sides = ["now", "earlier"], unsupported =
       {show(part.text)}
       {part.earlier && (
         <details>
-          <summary class="dim">Text of {sides[1]}</summary>
+          <summary class="dim">{isPreview ? "The present text" : `Text of ${sides[1]}`}</summary>
           {show(part.earlier)}
         </details>
       )}
@@ -110,17 +113,29 @@ function Pictures({ part, picture, file, sides }: PictureProps) {
   );
 }
 
-function Sheet({ part, table, file }: { part: ResultPart; table: ResultTable; file: string }) {
+type SheetProps = {
+  part: ResultPart;
+  table: ResultTable;
+  file: string;
+  /** The word before a cell's other value. */
+  was: string;
+};
+
+function Sheet({ part, table, file, was }: SheetProps) {
   const { heads, labels, numeric, rows } = table;
   const earlier = new Map(table.was?.map(([row, column, text]) => [`${row} ${column}`, text]));
   const look = (column: number) => (numeric[column] ? { class: "number" } : { dir: "auto" as const });
   const cell = (text: string, row: number, column: number) => {
-    const was = earlier.get(`${row} ${column}`);
+    const other = earlier.get(`${row} ${column}`);
     const Tag = column < labels ? "th" : "td";
     return (
-      <Tag scope={column < labels ? "row" : undefined} data-changed={was !== undefined || undefined} {...look(column)}>
+      <Tag
+        scope={column < labels ? "row" : undefined}
+        data-changed={other !== undefined || undefined}
+        {...look(column)}
+      >
         {text}
-        {was !== undefined && <small>was {was || "empty"}</small>}
+        {other !== undefined && <small>{`${was} ${other || "empty"}`}</small>}
       </Tag>
     );
   };
