@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from math import inf
 from typing import Any, Protocol
@@ -72,7 +72,7 @@ class Assumption:
     option: str
     options: tuple[str, ...]
     decided: bool
-    results: dict[str, Any]
+    results: dict[str, Any] = field(repr=False)  # its tables would bury the names that `decide` needs
     errors: dict[str, str]
 
 
