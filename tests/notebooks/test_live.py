@@ -45,6 +45,7 @@ def said(kernel, expression):
 def test_a_pause_between_cells_is_enough(kernel):
     kernel.run(LOAD)
     kernel.run(
+        "from hexdag_lab.lab.lab import connection_of\n"
         "feed = connection_of(lab).feed('mine')\n"
         "feed.observe(lambda event: event.kind == 'NodeSucceeded' and open(event.node, 'w').close())\n"
         "@hx.node\ndef least(load):\n    return min(load)"

@@ -222,6 +222,7 @@ def test_what_a_node_has_started_ends_with_the_cluster(tmp_path: Path) -> None:
 OWNER = """
     import json, os, sys, tempfile, time
     import hexdag_lab as hx
+    from hexdag_lab.lab.lab import connection_of
     lab = hx.Lab(pool="dask", store="memory://", workers=2)
     lab.start(hx.Dag.of(hx.NodeSpec("one", lambda: 1))).wait(60)
     own = connection_of(lab).client._pool._connection._own

@@ -258,6 +258,7 @@ def test_an_agent_elsewhere_votes_with_its_own_key_and_without_the_labs(tmp_path
 ELSE = """
 import sys
 import hexdag_lab as hx
+from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.runtime.journal.hmac_key import HmacKey
 
 store, proposal, right, wrong = sys.argv[1:]

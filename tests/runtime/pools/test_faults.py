@@ -357,6 +357,7 @@ CELL = """
     import sys
     sys.path.insert(0, {root!r})
     import hexdag_lab as hx
+    from hexdag_lab.lab.lab import connection_of
     from tests.runtime.pools.test_faults import held, works
 
     def spec(name, fn, *ups, **params):
