@@ -39,6 +39,12 @@ from .reading import Plain, Reading, is_plain
 SCHEME = b"hexdag/code/1"  #: part of every code hash; a new scheme only costs re-runs
 LIMIT = 20_000  #: objects that one digest describes; beyond that `known` is False
 OWN_RELEASE = "0.1.0"  #: stands for every release of hexdag_lab, so that an upgrade repeats no work
+#: Stored digests have the `__version__` of these standard modules. Python has deprecated that attribute.
+_STANDARD_RELEASES = {
+    "_csv": "1.0", "_ctypes": "1.1.0", "_decimal": "1.70", "argparse": "1.1", "csv": "1.0", "ctypes": "1.1.0",
+    "decimal": "1.70", "imaplib": "2.58", "ipaddress": "1.0", "json": "2.0.9", "logging": "0.5.1.2",
+    "optparse": "1.5.3", "platform": "1.0.8", "re": "2.2.1", "socketserver": "0.4", "zlib": "1.0",
+}  # fmt: skip
 _DEMO_NODES = f"{THIS}.demo."
 _NONE = b"=" + canonical(None)
 
@@ -325,12 +331,14 @@ def _uses_hexdag_lab(module_globals: dict[str, Any]) -> bool:
 def _release(module: str) -> bytes:
     """Return a module with the release of its package, as in b"numpy.linalg==2.1.0"; nothing after "==" if unknown."""
     package = package_of(module)
+    if package in sys.stdlib_module_names:
+        return f"{module}=={_STANDARD_RELEASES.get(package, '')}".encode()
     version = OWN_RELEASE if package == THIS else getattr(sys.modules.get(package), "__version__", None)
     if not isinstance(version, str):
         from importlib import metadata  # slow to load, and most packages have `__version__`
 
         try:
-            version = "" if package in sys.stdlib_module_names else metadata.version(package)
+            version = metadata.version(package)
         except (metadata.PackageNotFoundError, ValueError):
             version = ""
     return f"{module}=={version}".encode()
