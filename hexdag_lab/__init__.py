@@ -290,7 +290,6 @@ def _environment_secrets() -> list[str]:
 _lazy_modules = import_module(".core.base.lazy_modules", __name__)
 _lazy_modules.take_turns_with(_import_turn)
 _load = _lazy_modules.load_module
-import_module(".core.base.guarded_parse", __name__)
 import_module(".core.base.screens", __name__).register(_render)  # screens are loaded when something is shown
 import_module(".core.base.secrets", __name__).find_known_secrets_with(_environment_secrets)
 import_module(".core.base.typed", __name__).find_kinds_with(

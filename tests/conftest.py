@@ -17,15 +17,10 @@ from hypothesis import settings
 from hypothesis.internal.conjecture import providers
 
 import hexdag_lab as hx
-from hexdag_lab.core.base.guarded_parse import guard_cells
 from hexdag_lab.lab import lab as lab_module
 from hexdag_lab.model_calls.recorder import recording
-from hexdag_lab.support.import_hooks import after_import
 from tests import servers
 from tests.depth import DEEP, examples
-
-# A notebook loads IPython before this package, but tests load it later.
-after_import("IPython.core.compilerop", lambda module: guard_cells())
 
 settings.register_profile("suite", examples(100))
 settings.load_profile("suite")

@@ -1,7 +1,7 @@
 """`Pickler`: cloudpickle with a few changes, and `loads` for reading.
 
 - Code keeps the name of its file, so that tracebacks show the user's lines.
-- `cached_property` and `singledispatchmethod` leave out their locks and caches, which cannot be pickled.
+- `singledispatchmethod` leaves out its cache, which cannot be pickled.
 - The members of an enum keep their attributes.
 - A class or function of a library is named, also if the library exports it under another name than its own. Cloudpickle
   would copy it, and `super()` fails in the copy.
@@ -25,7 +25,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
 from enum import Enum
-from functools import cached_property, partial, reduce, singledispatchmethod
+from functools import partial, reduce, singledispatchmethod
 from operator import or_
 from types import CodeType, FunctionType, ModuleType
 from typing import Any, NamedTuple
@@ -295,10 +295,6 @@ def _open_file(file: io.TextIOWrapper) -> Any:
     raise TypeError(f"cannot pickle an open file ({getattr(file, 'name', '?')})")
 
 
-def _cached_property(member: cached_property[Any]) -> Any:
-    return cached_property, (member.func,), {"attrname": member.attrname}
-
-
 def _dispatching_method(member: singledispatchmethod[Any]) -> Any:
     return singledispatchmethod, (member.func,), dict(member.dispatcher.registry), None, None, register_all
 
@@ -311,8 +307,6 @@ def register_all(dispatcher: Any, registry: Mapping[type, Any]) -> None:
 
 _reduce_code = cloudpickle.Pickler.dispatch_table[CodeType]
 _REDUCERS: dict[type, Any] = {CodeType: _code, io.TextIOWrapper: _open_file, singledispatchmethod: _dispatching_method}
-if sys.version_info < (3, 12):  # later ones have no lock
-    _REDUCERS[cached_property] = _cached_property
 
 
 class Pickler(cloudpickle.Pickler):  # type: ignore[misc]  # cloudpickle has no types

@@ -96,6 +96,7 @@ _FACTS = b"hexdag-facts-1\n"  #: the same for facts about the originals of its g
 _SETUP = b"hexdag-setup-1\n"  #: after the header, if a pickle of `setup=` comes before that of the code
 MOST_SOURCE = 20_000  #: bytes of the text of a function
 _PYTHON = f"{sys.version_info[0]}.{sys.version_info[1]}"
+_BYTECODE = b"CodeType"  #: a pickle that has bytecode names this class
 _OF_A_LIMIT = re.compile(r"_thread\.(lock|RLock)|(Lock|Semaphore) objects|EventLoop")  #: in the errors of `pickle`
 _TOOLSET = "MCPToolset"  #: pydantic-ai's class
 _ADVICE = "create connections and open files inside the function, or in one that is named in @hx.node(setup=…)"
@@ -357,10 +358,13 @@ def _with_clients(modules: Iterable[str]) -> set[str]:
 
 
 def other_python(data: bytes) -> str:
-    """The Python version that packed some code, if this one cannot load it; else empty."""
+    """The Python version that packed some code, if this one cannot load it; else empty.
+
+    Only bytecode is tied to a version. Code that just names installed functions, as a task's does, loads anywhere."""
     data = encrypted_code.without_key(data)
-    python = data[len(_HEADER) :].partition(b"\n")[0].decode(errors="replace")
-    return python if is_packed(data) and python != _PYTHON else ""
+    if not is_packed(data) or data.startswith(f"{_PYTHON}\n".encode(), len(_HEADER)) or _BYTECODE not in data:
+        return ""
+    return data[len(_HEADER) :].partition(b"\n")[0].decode(errors="replace")
 
 
 def is_packed(data: bytes) -> bool:
@@ -387,16 +391,17 @@ def unpack(
     if python := other_python(data):
         raise SchemaError(
             f"the code of this node was packed by Python {python}, but this worker has {_PYTHON}; use the same minor "
-            "version on both sides"
+            "version on both sides, or define its function again, and pass that to run.reload"
         )
     loading: list[str] = []
     try:
-        file, running = io.BytesIO(data[len(_HEADER) + len(_PYTHON) + 1 :]), sent_modules.current.get()
+        start = data.index(b"\n", len(_HEADER)) + 1
+        file, running = io.BytesIO(data[start:]), sent_modules.current.get()
         modules = None
         if running is not None and (files := modules_in(data)):
             modules = sent_modules.SentModules.of(running.scope, files)
         unpickler = Unpickler(file, scope=scope) if modules is None else _Unpickler(file, scope, modules)
-        has_setup = data.startswith(_SETUP, len(_HEADER) + len(_PYTHON) + 1)
+        has_setup = data.startswith(_SETUP, start)
         own_builtins = None if modules is None else modules.builtins
         with clients.building(scope, own_builtins, has_setup=has_setup), named_variables.tracking(loading):
             if has_setup:

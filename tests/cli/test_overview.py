@@ -38,5 +38,5 @@ def test_a_command_has_its_own_help(shell):
 
 def test_an_unknown_command_does_not_list_all_others(shell):
     text = shell("imporve", code=2)
-    assert "invalid choice: 'imporve'; `hexdag-lab --help --all` lists the commands" in text
+    assert "'imporve', maybe you meant 'improve'?; `hexdag-lab --help --all` lists the commands" in text
     assert "standby" not in text

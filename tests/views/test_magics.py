@@ -3,6 +3,7 @@ proposed."""
 
 from __future__ import annotations
 
+import re
 import signal
 import subprocess
 import sys
@@ -442,7 +443,7 @@ def test_who_is_asked_must_have_a_model_and_what_comes_of_words_is_never_propose
 def test_a_slip_in_python_is_no_request(notebook: Notebook, slip: str) -> None:
     _, endpoint = with_a_model(notebook, change(CLEANS))
     shown = notebook.run(f"%%propose\n{slip}")
-    assert "SyntaxError" in shown + repr(notebook.result)
+    assert re.search("SyntaxError|IncompleteInputError", shown + repr(notebook.result))
     assert not endpoint.asked
 
 

@@ -11,10 +11,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from fractions import Fraction
 from functools import lru_cache, partial
-from typing import Annotated, Any, Literal, Union
+from typing import Annotated, Any, Literal, TypeAliasType, Union
 
 from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, create_model, field_validator, model_validator
-from typing_extensions import TypeAliasType
 
 from hexdag_lab.core.base.errors import DagError
 from hexdag_lab.core.base.secrets import masked_words

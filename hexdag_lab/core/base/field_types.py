@@ -81,6 +81,8 @@ def _run(check: Converter, value: Any, *names: str) -> Any:
 def brief(value: Any) -> str:
     """A short `repr` for an error message. It never raises."""
     try:
+        if type(value) is int:
+            repr(value)  # raises if it has too many digits, for which reprlib would show an address
         return encodable(reprlib.repr(value))
     except Exception:  # an int with too many digits, or a user's class
         return f"this {type(value).__name__}"

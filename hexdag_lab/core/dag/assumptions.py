@@ -132,9 +132,8 @@ def _function_and_aliases(source: str, name: str) -> tuple[Function | None, dict
             function, aliases_then = statement, dict(aliases)
         elif (value := assigned(statement)) is not None:
             aliases[bound_by(statement)[0]] = _resolved(value, aliases) or value
-        elif type(statement).__name__ == "TypeAlias":  # `type Refunds = …`, which Python 3.11 lacks
-            parts = dict(ast.iter_fields(statement))
-            aliases[parts["name"].id] = parts["value"]
+        elif isinstance(statement, ast.TypeAlias):
+            aliases[statement.name.id] = statement.value
     return function, aliases_then
 
 

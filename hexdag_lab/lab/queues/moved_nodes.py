@@ -43,12 +43,6 @@ class _ReadingBeforeMove(Reading):
     def plain(self, value: Any) -> Plain | None:
         return super().plain(self._as_before(value) if is_plain(value) else value)
 
-    def reduced(self, value: Any) -> Any:
-        parts = super().reduced(value)
-        if isinstance(value, PurePath) and parts and parts[1] == value.parts:  # up to Python 3.12
-            return super().reduced(type(value)(self._as_before(str(value))))
-        return parts
-
     def _as_before(self, value: Any) -> Any:
         if type(value) is str:
             return self._new.sub(lambda _: self._old, value)

@@ -7,6 +7,7 @@ To *pack* code is to pickle a node's functions with the globals that they use. A
 from __future__ import annotations
 
 import platform
+import sys
 import threading
 import warnings
 from collections import OrderedDict
@@ -34,7 +35,7 @@ from hexdag_lab.core.dag.code.signature.params import objects_in
 from hexdag_lab.core.dag.code.source.capture import source_of_node
 from hexdag_lab.core.dag.code.source.definitions import NodeSource
 from hexdag_lab.core.dag.code.source.text_nodes import is_text
-from hexdag_lab.core.dag.code_change import renewed, same_node
+from hexdag_lab.core.dag.code_change import reloaded_spec, renewed, same_node
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.kept_code import edited_classes, edits_since, needs_packing, newly_named_globals
 from hexdag_lab.core.dag.node import NodeSpec, all_current, current, live_parts
@@ -92,6 +93,7 @@ class Shipping:
         self._size = 0
         self._blob_names: dict[str, str] = {}  # by the hash of plain code, which is all that a worker knows
         self._given: dict[tuple[str, str], str] = {}  # by the code of a node and of its agent; all tasks have one code
+        self._repacked: dict[str, str] = {}  # by the code that another Python has packed
         self._last: tuple[Dag, Dag, set[str]] | None = None  # a graph, the same with shipped code, and that code
         self._warned: dict[Any, Any] = {}  # lets `warnings` show each text once
         self._lock = threading.Lock()
@@ -193,7 +195,8 @@ class Shipping:
         return True
 
     def restoring(self, dag: Dag, fn: Any, change: Changeset) -> Changeset:
-        """Extend a change so that it restores the lost or damaged code of a function's nodes, or sends their new key.
+        """Extend a change so that it restores the code of a function's nodes, or sends their new key. The code may
+        be lost, damaged, or from another Python.
 
         The function must be equal to the one in the graph. Its pickle can still differ, for example by the name of
         its file, so the nodes get a new reference.
@@ -209,6 +212,8 @@ class Shipping:
                 if new.digest != old.digest and same_node(old, new):  # it keeps the digests that it was stored with
                     new = old.shipped(str(new.blob), new.source)
                 nodes[name] = NodeChange(old.digest, new)
+            elif old.blob and other_python(self.code(old.blob)):
+                nodes[name] = NodeChange(old.digest, self.spec(spec))
             elif spec.code.has_keys and (new := self.spec(spec)).blob != old.blob:
                 nodes[name] = NodeChange(old.digest, new)
         handling = FrozenDict(dict.fromkeys(nodes, Handling("finish_old", "keep")))
@@ -393,16 +398,25 @@ class Shipping:
                 self.key.check_value(batch, f"a finished item of {task.node}")
 
     def check_python(self, run: str, specs: Iterable[NodeSpec]) -> None:
-        """Raises `Refused` if the code of a node is from another minor version of Python, and so cannot run here."""
-        for reference in {spec.blob: None for spec in specs if spec.blob}:
+        """Raises `Refused` if the code of a node is from another minor version of Python, and cannot run here."""
+        for spec in {spec.blob: spec for spec in specs if spec.blob}.values():
             python = ""
             with suppress(HexdagError, OSError):  # unreadable code is reported when the node runs
-                python = other_python(self.code(reference))
+                python = other_python(self.code(self.runnable(spec)))
             if python:
                 here = ".".join(platform.python_version_tuple()[:2])
                 text = f"the code of run {run} was packed by Python {python}, and this is Python {here}"
-                fix = f"open the lab with Python {python}; the run stays as it is"
+                fix = f"first define the function of {spec.name} as it was, to pack it again; the run stays as it is"
                 raise Refused(text, rule="other-python", fix=fix)
+
+    def runnable(self, spec: NodeSpec) -> str:
+        """Return the reference of a node's stored code, or of a copy for this Python if another one has packed it.
+
+        The copy is made from this process's function of the same name. It must have the digest that was approved."""
+        reference = spec.blob or ""
+        if reference not in self._repacked and other_python(self.code(reference)) and (live := _live_twin(spec)):
+            self._repacked[reference] = str(self.spec(live).blob)
+        return self._repacked.get(reference, reference)
 
     def function(self, fn: Callable[..., Any], what: str) -> str:
         """Store a plain function, such as an agent's, and return a signed reference."""
@@ -410,7 +424,8 @@ class Shipping:
 
     def node_code(self, spec: NodeSpec) -> LoadedCode:
         """A node's function and models, loaded from its stored code."""
-        return load(self.code(spec.blob or ""), (spec.blob or "").partition(".")[0])
+        reference = self.runnable(spec)
+        return load(self.code(reference), reference.partition(".")[0])
 
     def params(self, spec: NodeSpec) -> dict[str, Any]:
         """A node's parameters as its function gets them, with classes from the stored code."""
@@ -498,6 +513,19 @@ Content = tuple[Any, ...]
 def _functions(spec: NodeSpec) -> KeptFunctions:
     callbacks = (spec.when, spec.on_error, spec.setup)
     return (spec.fn, spec.preview, spec.sample, *[callback and callback.fn for callback in callbacks])
+
+
+def _live_twin(stored: NodeSpec) -> NodeSpec | None:
+    """Return a stored node with this process's function of its name. None if there is none, or if it differs."""
+    module_names = getattr(sys.modules.get(stored.code.module), "__dict__", {})
+    function = module_names.get(stored.code.name)
+    if not callable(function) or is_text(stored):
+        return None
+    with suppress(HexdagError):  # the name may mean something else by now
+        live = reloaded_spec(stored, function)
+        if live.code.known and same_node(stored, live):
+            return live
+    return None
 
 
 def _cache_key(spec: NodeSpec) -> Content | None:

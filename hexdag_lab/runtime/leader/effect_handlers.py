@@ -19,6 +19,7 @@ from functools import partial
 from typing import Any
 
 from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.machine import effects as ef
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.events import AnyEvent, NodeKept
@@ -30,6 +31,7 @@ from hexdag_lab.core.runs.files import LabLocation
 from hexdag_lab.core.runs.model_calls import Grants
 from hexdag_lab.core.runs.run import NodeRecord, NodeState
 from hexdag_lab.core.runs.steps import StepGrant
+from hexdag_lab.pickling.ship import other_python
 from hexdag_lab.ports import ListedBlobs, Pool
 from hexdag_lab.runtime.agents.agent_runner import AgentRunner
 from hexdag_lab.runtime.artifacts.cache import Cache
@@ -106,6 +108,8 @@ class EffectHandlers:
         elif isinstance(effect, ef.Submit) and any(task.is_in_test for task in effect.tasks):
             # A test of a proposal on past cases comes as a single task, which first needs those cases' recordings.
             self.queues.add(run, partial(self._submit_test, effect.tasks[0], state))
+        elif isinstance(effect, ef.Submit):
+            self.queues.add(run, partial(self._submit, run, effect.tasks, state))
         else:
             self.queues.add(run, partial(self._perform, run, effect))
 
@@ -132,8 +136,6 @@ class EffectHandlers:
             match effect:
                 case ef.Publish():  # a new version of the graph
                     await self._pool.publish(run, effect.version, effect.change)
-                case ef.Submit():
-                    await self._submit(run, effect.tasks)
                 case ef.Recall():
                     await self._pool.withdraw(run, effect.attempts)
                 case ef.Hold():  # takes back those of the attempts that have not begun
@@ -214,20 +216,19 @@ class EffectHandlers:
     async def _submit_test(self, task: Task, state: RunState) -> None:
         """Submit a task that tests a proposal on past cases, with the recordings of those cases."""
         try:
-            await self._submit(
-                task.run, [await asyncio.to_thread(recordings.with_recordings, task, state, self._shipping)]
-            )
+            recorded_task = await asyncio.to_thread(recordings.with_recordings, task, state, self._shipping)
+            await self._submit(task.run, [recorded_task], state)
         except Exception as error:  # a damaged page must not stop the effects of real cases
             self._put(task.run, ms.Failed(time.time(), task.node, task.fence, 0.0, failure_of(error)))
 
-    async def _submit(self, run: str, tasks: Iterable[Task]) -> None:
+    async def _submit(self, run: str, tasks: Iterable[Task], state: RunState) -> None:
         """Hand tasks to the pool, with the surroundings of their run. If that fails, report the attempts as lost."""
         open_tasks = list(tasks)  # the tasks to report as lost after an error
         try:
             await self._surroundings.update(run)
             # The project's folder may have moved since the code was stored. `site` tells workers where the lab is.
             placed_tasks = [self._surroundings.with_moved_code(task)._replace(site=self._site) for task in open_tasks]
-            prepared_tasks = [await self._prepare_or_fail(run, task) for task in placed_tasks]
+            prepared_tasks = [await self._prepare_or_fail(run, task, state) for task in placed_tasks]
             open_tasks = [task for task in prepared_tasks if task is not None]  # None: already reported as failed
             # A queue's task runs with the surroundings that were stored with its version.
             await self._surroundings.pin(run, open_tasks, self._shipping.code)
@@ -238,20 +239,22 @@ class EffectHandlers:
                 why = f"the pool did not take it: {error}"
                 self._put(run, ms.Lost(time.time(), task.node, task.fence, why))
 
-    async def _prepare_or_fail(self, run: str, task: Task) -> Task | None:
+    async def _prepare_or_fail(self, run: str, task: Task, state: RunState) -> Task | None:
         """Return the prepared task. If its code or inputs are unsigned or missing, report that, and return None."""
         try:
-            return await self._prepare(task)
+            return await self._prepare(task, state)
         except HexdagError as error:
             self._put(run, ms.Failed(time.time(), task.node, task.fence, 0.0, failure_of(error)))
             return None
 
-    async def _prepare(self, task: Task) -> Task:
+    async def _prepare(self, task: Task, state: RunState) -> Task:
         """Check a task's signatures, read its code into memory, and return the task as the pool is to get it."""
         self._shipping.check(task)
         # The pool asks for the code on this event loop, which must not wait for the blob store then.
         if not self._shipping.at_hand(task.code):
             await asyncio.to_thread(self._shipping.code, task.code)
+        if other_python(self._shipping.code(task.code)) and (spec := _spec_of(task, state)):
+            task = task._replace(code=await asyncio.to_thread(self._shipping.runnable, spec))
         agent_code = task.runs
         if agent_code is not None:  # the node is assigned to an agent, whose function runs in place of the node's
             combined_code = await asyncio.to_thread(self._shipping.given, task.code, agent_code)
@@ -259,9 +262,15 @@ class EffectHandlers:
         if not task.stages:
             return task
         # A queue's task takes cases through several stages, so it carries the code of each.
-        stages = [stage._replace(task=await self._prepare(stage.task)) for stage in task.stages]
+        stages = [stage._replace(task=await self._prepare(stage.task, state)) for stage in task.stages]
         codes = tuple(self._shipping.code(stage.task.code) for stage in stages)
         return task._replace(stages=tuple(stages), stage_codes=codes)
+
+
+def _spec_of(task: Task, state: RunState) -> NodeSpec | None:
+    """Return the node whose code a task runs. A queue's case may still run an earlier version."""
+    specs = (version.dag.nodes.get(task.node) for version in reversed(state.versions))
+    return next((spec for spec in specs if spec is not None and spec.blob == task.code), None)
 
 
 def only_in_pool(state: RunState) -> list[tuple[str, int]]:

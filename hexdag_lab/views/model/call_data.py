@@ -1,6 +1,6 @@
 """The types of what screens get about calls of language models. No text in them is markup."""
 
-from typing_extensions import TypedDict
+from typing import TypedDict
 
 
 class CallRow(TypedDict):

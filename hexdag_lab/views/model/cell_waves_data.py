@@ -1,9 +1,7 @@
 """The data of the picture of the user's cells. `make bundles` generates its TypeScript types."""
 
 from collections.abc import Sequence
-from typing import Literal, NotRequired
-
-from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
+from typing import Literal, NotRequired, TypedDict
 
 NodeProgress = Literal["waiting", "running", "done"]
 

@@ -1,8 +1,6 @@
 """The types of what screens get about a conversation. No text in them is HTML."""
 
-from typing import Any, Literal, NotRequired
-
-from typing_extensions import TypedDict
+from typing import Any, Literal, NotRequired, TypedDict
 
 from .item_data import ChangedAction, ItemField
 from .tool_data import FieldData, ToolCallRow

@@ -1,6 +1,6 @@
 """The types of a run's discussion."""
 
-from typing_extensions import TypedDict
+from typing import TypedDict
 
 from .boxes.data import GraphPicture
 

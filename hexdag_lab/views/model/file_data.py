@@ -1,9 +1,7 @@
 """The history and the page of a file, as the messages in messages.py carry them. Every text is plain text."""
 
 # No `from __future__ import annotations`: TypedDict does not see `NotRequired` in a string.
-from typing import Literal
-
-from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
+from typing import Literal, TypedDict
 
 from .cell_waves_data import CellWavesData
 from .review_data import FindingData, VerdictCardData

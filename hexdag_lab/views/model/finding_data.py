@@ -1,8 +1,6 @@
 """The types of a finding: what one node has found. No text in them is HTML, and none has a key."""
 
-from typing import Any, Literal, NotRequired
-
-from typing_extensions import TypedDict
+from typing import Any, Literal, NotRequired, TypedDict
 
 from .conversation_data import ShownStep
 

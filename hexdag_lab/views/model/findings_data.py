@@ -1,8 +1,6 @@
 """The types of the tab Findings. A page gets only the rows that it lists, and only the results that are open."""
 
-from typing import NotRequired
-
-from typing_extensions import TypedDict
+from typing import NotRequired, TypedDict
 
 from .finding_data import FindingPhase
 

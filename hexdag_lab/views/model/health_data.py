@@ -1,6 +1,6 @@
 """The page of a queue's health, as the messages in messages.py carry it. Every text is plain text."""
 
-from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
+from typing import TypedDict
 
 
 class HealthRow(TypedDict):

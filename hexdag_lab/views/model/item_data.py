@@ -1,8 +1,6 @@
 """The types of what screens get about the items of a map. No text in them is markup."""
 
-from typing import Literal, NotRequired
-
-from typing_extensions import TypedDict
+from typing import Literal, NotRequired, TypedDict
 
 
 class ItemQuery(TypedDict):

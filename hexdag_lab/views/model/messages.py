@@ -5,9 +5,7 @@ the page's sources against the generated ones. The browser tests validate the me
 """
 
 # No `from __future__ import annotations`: TypedDict does not see `NotRequired` in a string.
-from typing import Any, Literal, NotRequired
-
-from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
+from typing import Any, Literal, NotRequired, TypedDict
 
 from .boxes.data import GraphPicture
 from .call_data import CallPages, CallsUnderWay, CallTextData

@@ -1,9 +1,7 @@
 """The content of the lab's pages, as the messages in messages.py carry it. Every text is plain text."""
 
 # No `from __future__ import annotations`: TypedDict does not see `NotRequired` in a string.
-from typing import Literal, NotRequired
-
-from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
+from typing import Literal, NotRequired, TypedDict
 
 from .boxes.data import GraphPicture
 from .file_data import FileVersionRow

@@ -1,8 +1,6 @@
 """The types of a question's cell."""
 
-from typing import Literal, NotRequired
-
-from typing_extensions import TypedDict
+from typing import Literal, NotRequired, TypedDict
 
 from .conversation_data import ShownStep
 from .finding_data import FindingReview, NodeFinding

@@ -2,9 +2,7 @@
 
 # No `from __future__ import annotations`: TypedDict does not see `NotRequired` in a string.
 from collections.abc import Sequence
-from typing import Literal, NotRequired
-
-from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
+from typing import Literal, NotRequired, TypedDict
 
 from hexdag_lab.core.machine.explain.alert import Alert
 from hexdag_lab.core.machine.explain.case_report import CaseReport

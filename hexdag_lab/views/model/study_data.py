@@ -1,9 +1,7 @@
 """The data that a study's board draws. `make bundles` generates its TypeScript types."""
 
 from collections.abc import Sequence
-from typing import Literal, NotRequired
-
-from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
+from typing import Literal, NotRequired, TypedDict
 
 from .cell_waves_data import CellWavesData
 from .file_data import EditChoices

@@ -1,8 +1,6 @@
 """The types of the card on which people decide calls of tools. No text in them is markup."""
 
-from typing import NotRequired
-
-from typing_extensions import TypedDict
+from typing import NotRequired, TypedDict
 
 from hexdag_lab.core.machine.explain.outline import CaseLine
 

@@ -48,7 +48,6 @@ MAX_STEPS = 16  #: in one handover
 MAX_UNPOLLED = 0.002  #: seconds for which a call's steps may follow each other before the loop looks at its sockets
 OVERTAKE_AFTER = 1.5  #: seconds of blocking; SQLite waits five for a lock
 OVERTAKE_NEXT_AFTER = 0.25  #: the same, while an overtaken step is still blocked
-_LOOP_HAS_CURRENT_TASK = sys.version_info < (3, 14)  #: since then, each thread has its own
 
 T = TypeVar("T")
 TaskStep = tuple[asyncio.Task[Any], Callable[[], object]]
@@ -88,7 +87,6 @@ class _Carrier:
         self.steps = SimpleQueue[deque[TaskStep] | None]()  #: None: there will be no more
         self.turn = SimpleQueue[None]()  #: it may go on with the step that it has left
         self.overtaken_at = ""
-        self.left_task: asyncio.Task[Any] | None = None  #: what the loop has left in its name
 
 
 class _Handover(NamedTuple):
@@ -472,9 +470,6 @@ class LoopCall:
         self._loop.call_first(partial(self._come_back, carrier))
         carrier.turn.get()
         self.active_task = self._overtaken.pop(carrier)
-        task, carrier.left_task = carrier.left_task, None
-        if task is not None:
-            asyncio._enter_task(self._loop, task)
         self._take_generators()
 
     @contextmanager
@@ -665,9 +660,6 @@ class LoopCall:
             self._overtaken[carrier] = self.active_task
             carrier.overtaken_at = place
             self._leave(carrier, pauses_tasks=not may_need_own_tasks)
-            if _LOOP_HAS_CURRENT_TASK and (task := asyncio.current_task()) is not None:
-                asyncio._leave_task(self._loop, task)
-                carrier.left_task = task
         return True
 
     def _count_stall(self, seconds: float) -> None:

@@ -86,7 +86,7 @@ def describe(value: Any, *, is_strict: bool = True, depth: int = 0) -> Any:
     if value is None or type(value) in (bool, int, float, str):
         return value
     if depth > MAX_DEPTH:
-        raise Undescribable(f"{type(value).__name__} that contains itself")
+        raise Undescribable(f"{type(value).__name__} that contains itself or is nested too deeply")
 
     def inner(part: Any) -> Any:
         return describe(part, is_strict=is_strict, depth=depth + 1)

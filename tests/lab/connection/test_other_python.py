@@ -1,61 +1,131 @@
-"""A run whose code another minor version of Python has packed could only fail here: it is left as it is."""
+"""Bytecode of another minor version of Python cannot run here. It is packed again if its function is unchanged."""
 
 import sys
+from contextlib import contextmanager
 
 import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.pickling import ship
-from tests.lab import gates
+from tests.tools.desk import until
 
-SAID = rf"packed by Python 3\.10, and this is Python 3\.{sys.version_info[1]}.*the run stays as it is"
-
+SAID = rf"packed by Python 3\.10, and this is Python 3\.{sys.version_info[1]}.*function of {{}} as it was.*stays"
+PIPELINE = """
+import os, time
+import hexdag_lab as hx
 
 def first():
     return 1
 
-
-def second(first):
-    from tests.lab import gates
-
-    gates.pass_through("second")
+def second(first, gate):
+    while not os.path.exists(gate):
+        time.sleep(0.01)
     return first + 1
+
+@hx.node(each="numbers")
+def doubled(number):
+    return 2 * number
+"""
 
 
 @pytest.fixture
-def begun(url, monkeypatch):
-    """A run that was begun under Python 3.10, whose second node has not ended."""
-    with monkeypatch.context() as then:
+def define(tmp_path, monkeypatch):
+    """Imports the user's module with this text, as a new process would."""
+
+    def define(text):
+        folder = tmp_path / f"project{len(list(tmp_path.glob('project*')))}"
+        folder.mkdir()
+        (folder / "weekly.py").write_text(text)
+        monkeypatch.syspath_prepend(folder)
+        sys.modules.pop("weekly", None)
+        return __import__("weekly")
+
+    yield define
+    sys.modules.pop("weekly", None)
+
+
+@contextmanager
+def old_lab(url):
+    with pytest.MonkeyPatch.context() as then:
         then.setattr(ship, "_PYTHON", "3.10")
         with hx.Lab(pool="inline", store=url, owner="dana") as lab:
-            run = lab.start(hx.Dag.of(first, second), run_id="weekly")
-            gates.reached("second")
-            seq = run.seq
-    return seq
+            yield lab
+    ship.load._found.clear()  # a new process has loaded nothing
 
 
-def test_it_is_refused_by_name_and_goes_on_under_its_own_python(begun, url, monkeypatch):
+@pytest.fixture
+def begun(url, define, tmp_path):
+    """A run that was begun under Python 3.10, whose second node has not ended."""
+    weekly = define(PIPELINE)
+    with old_lab(url) as lab:
+        second = hx.NodeSpec("second", weekly.second, params={"gate": str(tmp_path / "gate")})
+        run = lab.start(hx.Dag.of(weekly.first, second), run_id="weekly")
+        until(lambda: run.nodes["second"].state == "RUNNING")
+    (tmp_path / "gate").touch()
+
+
+@pytest.mark.parametrize("text", ["", PIPELINE.replace("first + 1", "first + 2")], ids=["missing", "edited"])
+def test_it_is_refused_by_name_until_its_function_is_defined_as_it_was(begun, url, define, text):
+    define(text)
     with hx.Lab(pool="inline", store=url, owner="dana") as lab:
         for _ in range(2):
-            with pytest.raises(hx.Refused, match=SAID):
+            with pytest.raises(hx.Refused, match=SAID.format("second")):
                 lab.attach("weekly")
         (row,) = lab.runs()
         assert row.status == "RUNNING"
-    monkeypatch.setattr(ship, "_PYTHON", "3.10")
-    gates.open_gate("second")
-    with hx.Lab(pool="inline", store=url, owner="dana") as lab:
-        assert lab.attach("weekly").wait(20) == {"first": 1, "second": 2}
+        define(PIPELINE)
+        run = lab.attach("weekly")
+        assert run.wait(20) == {"first": 1, "second": 2}
+        assert not run.proposals
 
 
-def test_one_that_has_ended_is_read_and_not_forked(begun, url, monkeypatch):
-    gates.open_gate("second")
-    with monkeypatch.context() as then:
-        then.setattr(ship, "_PYTHON", "3.10")
-        with hx.Lab(pool="inline", store=url, owner="dana") as lab:
-            lab.attach("weekly").wait(20)
+def test_one_that_has_ended_is_read_and_needs_its_functions_to_run_again(begun, url, define):
+    with old_lab(url) as lab:
+        lab.attach("weekly").wait(20)
+    define("")
     with hx.Lab(pool="inline", store=url, owner="dana") as lab:
         run = lab.attach("weekly")
         assert run.results() == {"first": 1, "second": 2}
         assert run.fork().wait(20) == run.results(), "nothing of it has to run"
-        with pytest.raises(hx.Refused, match=SAID):
+        with pytest.raises(hx.Refused, match=SAID.format("(first|second)")):
             run.fork(at=1)
+        define(PIPELINE)
+        assert run.fork(at=1).wait(20) == run.results()
+        run.rerun("first")
+        assert run.wait(20) == {"first": 1, "second": 2}
+
+
+def test_a_function_without_a_global_name_is_packed_again_by_a_reload(url):
+    def local():
+        return 7
+
+    with old_lab(url) as lab:
+        lab.start(hx.Dag.of(local), run_id="weekly").wait(20)
+    with hx.Lab(pool="inline", store=url, owner="dana") as lab:
+        run = lab.attach("weekly")
+        run.rerun("local")
+        with pytest.raises(hx.RunFailed, match=r"packed by Python 3\.10.*run\.reload"):
+            run.wait(20)
+        run.reload(local, rerun=True)
+        assert run.wait(20) == {"local": 7}
+
+
+def test_a_queue_goes_on_with_its_cases(url, define):
+    graph = hx.Dag.of(define(PIPELINE).doubled)
+    with old_lab(url) as lab:
+        desk = lab.queue("desk", graph)
+        desk.add({"T1": 1})
+        desk.wait(20)
+    with hx.Lab(pool="inline", store=url, owner="dana") as lab:
+        desk = lab.queue("desk", hx.Dag.of(define(PIPELINE).doubled))
+        desk.add({"T1": 1, "T2": 5})
+        desk.wait(20)
+        assert {key: case.results["doubled"] for key, case in desk.cases.items()} == {"T1": 2, "T2": 10}
+        assert not desk.inbox()
+
+
+def test_code_that_only_names_installed_functions_loads_on_any_python(url):
+    with old_lab(url) as lab:
+        lab.start(hx.Dag.of(hx.NodeSpec("rounded", round, params={"number": 2.6})), run_id="weekly").wait(20)
+    with hx.Lab(pool="inline", store=url, owner="dana") as lab:
+        assert lab.attach("weekly").fork(at=1).wait(20) == {"rounded": 3}

@@ -10,20 +10,14 @@ gets to it, such as `CONFIG['rng']`, or with "" if there is none. It is `nested`
 from __future__ import annotations
 
 import inspect
-import sys
+from annotationlib import Format, get_annotations
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
-from importlib import import_module
 from itertools import islice
 from types import BuiltinMethodType, CodeType, FunctionType, MethodType, ModuleType
 from typing import Any, NamedTuple
 
 from .own_code import THIS, is_library_file, is_own, package_of
-
-#: Options for `inspect`. Since Python 3.14, annotations are evaluated on access, and may have undefined names.
-_LAZY: dict[str, Any] = (
-    {"format": import_module("annotationlib").Format.FORWARDREF} if sys.version_info >= (3, 14) else {}
-)
 
 
 class ReachedValue(NamedTuple):
@@ -63,12 +57,12 @@ def cells_of(fn: FunctionType) -> dict[str, Any]:
 
 def annotations_of(value: FunctionType | type) -> dict[str, Any]:
     """Return the annotations of a function or class, also those with names that are not defined."""
-    return inspect.get_annotations(value, **_LAZY)
+    return get_annotations(value, format=Format.FORWARDREF)
 
 
 def signature_of(fn: Callable[..., Any]) -> inspect.Signature:
     """Return the signature of a callable, whatever its annotations name. Raises `ValueError`, `TypeError`."""
-    return inspect.signature(fn, **{f"annotation_{key}": value for key, value in _LAZY.items()})
+    return inspect.signature(fn, annotation_format=Format.FORWARDREF)
 
 
 def codes_in(code: CodeType) -> Iterator[CodeType]:

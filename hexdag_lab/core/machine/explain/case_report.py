@@ -6,9 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from fractions import Fraction
 from functools import partial
-from typing import Literal
-
-from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
+from typing import Literal, TypedDict
 
 from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.base.wording import counted, dollars, first_few, listed, shortened, spell_cost, spell_sum

@@ -2,9 +2,7 @@
 
 # No `from __future__ import annotations`: TypedDict does not see `NotRequired` in a string.
 from enum import IntEnum
-from typing import NotRequired
-
-from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
+from typing import NotRequired, TypedDict
 
 from hexdag_lab.core.runs.run import NodeState
 
