@@ -1,4 +1,4 @@
-# `make demo` and `make test` need make and a Python (3.11 - 3.14), nothing else. Each target first brings its
+# `make demo` and `make test` need make and Python 3.15, nothing else. Each target first brings its
 # environment up to requirements.lock and pyproject.toml; where it is, the network is not asked.
 BIN := .venv/bin
 # Each run prints its slowest tests, and leaves the duration of every test in build/TARGET.xml.
@@ -11,8 +11,6 @@ PROCESSES := $(shell expr $(CORES) + 1)
 # The cells of a notebook are tests that need each other, so a notebook stays in one process.
 # One cell may run a whole study, beside two other notebooks, so it has longer than a test before it counts as hung.
 NOTEBOOKS = $(BIN)/python -m pytest $(call DURATIONS,-notebooks) -p tests.notebooks.nbval_kernels --nbval --nbval-current-env --timeout 300 -n $(PROCESSES) --dist loadfile notebooks extensions/judge/notebooks
-# What may differ from one Python to the next: digests, the identity of code, types, pickles.
-PYTHONS := tests/pythons tests/core/dag/test_code.py tests/core/dag/test_types.py tests/worker/test_ship.py
 # $(call tests-with,PATTERN): the test files in which a line matches. To load all the others takes ten seconds.
 tests-with = $$(grep -rlE --include='test_*.py' '$(1)' tests extensions/judge/tests | sort)
 # Node.js is a wheel in the lock. The front end's tools are in extensions/package.json.
@@ -25,8 +23,8 @@ test test-always test-drawn test-changed test-all test-deep local-llm: export OM
 test test-always test-drawn test-changed test-all test-deep: export OPENBLAS_THREAD_TIMEOUT := 4
 
 .PHONY: help install demo test lint test-all test-always test-drawn test-changed test-deep test-training test-model-clients test-frameworks \
-	test-stalled local-llm local-models docs format notebooks pythons bench soak screenshots lock clean node-modules bundles extension-check \
-	always-tier all-tiers deep-examples deep-slow deep-pythons deep-newest
+	test-stalled local-llm local-models docs format notebooks bench soak screenshots lock clean node-modules bundles extension-check \
+	always-tier all-tiers deep-examples deep-slow deep-newest
 
 # A target is listed first if its comment starts with three #, and among the others with two.
 help:
@@ -70,7 +68,7 @@ endef
 test-always: always-tier notebooks ## the other tests that are not slow, the releases' stores, the simulation and the tutorials
 
 always-tier: node-modules
-	@sh .ci/packages && sh .ci/colab
+	@sh .ci/packages
 	$(PYTEST) $(PROCESSES) --tier always --changed-since="$(BASE)" $(ARGS)
 
 drawn = --tier drawn --changed-since="$(BASE)" $(ARGS)
@@ -86,14 +84,13 @@ test-changed: node-modules ## the other slow tests by the diff, for MINUTES=10; 
 	$(call alone-then-others,$(call within,3),$(call within,57) --dist load --maxschedchunk 5)
 
 all-tiers: node-modules
-	@sh .ci/colab
 	$(call alone-then-others,--shard $(SHARD) $(ARGS),--shard $(SHARD) $(ARGS))
 
 # The files whose tests look further in a deep run, and its stages. Each stage is a target, so one can be repeated.
 DEEP_FILES = $(call tests-with,^from (tests\.depth|\.+depth|hypothesis) import)
-DEEP_STAGES := deep-examples deep-slow notebooks local-llm test-training test-model-clients test-frameworks deep-pythons deep-newest
-test-deep deep-examples deep-slow deep-pythons: export HEXDAG_DEPTH := deep
-test-deep: install ## before a release: all seeds and sizes, other Pythons, the newest libraries
+DEEP_STAGES := deep-examples deep-slow notebooks local-llm test-training test-model-clients test-frameworks deep-newest
+test-deep deep-examples deep-slow: export HEXDAG_DEPTH := deep
+test-deep: install ## before a release: all seeds and sizes, the newest libraries
 	@failed=; for stage in $(DEEP_STAGES); do $(MAKE) --no-print-directory $$stage || failed="$$failed $$stage"; done; \
 	[ -z "$$failed" ] || { echo "these stages have failed:$$failed" >&2; exit 1; }
 
@@ -106,9 +103,6 @@ deep-slow: node-modules
 	$(PYTEST) logical -m "slow and not alone and not local_llm" --timeout 3000 \
 		tests/conformance tests/runtime tests/lab tests/browser tests/cli tests/demo extensions/judge/tests \
 		$$(printf -- '--ignore=%s ' $(DEEP_FILES))
-
-deep-pythons: install
-	@sh .ci/pythons tests/core tests/laws tests/pythons tests/worker/test_ship.py
 
 # Not with HEXDAG_DEPTH, which `make test-deep` exports: the point is the libraries, and not more seeds.
 deep-newest: node-modules
@@ -180,9 +174,6 @@ format: node-modules ## what lint can put right by itself
 
 notebooks: install ## only the notebooks, whose cells are tests
 	$(NOTEBOOKS)
-
-pythons: install ## only the tests on the other Pythons
-	@sh .ci/pythons $(PYTHONS)
 
 bench: install ## the published figures
 	@sh .ci/bench

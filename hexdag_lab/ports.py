@@ -196,7 +196,7 @@ class Store(Protocol):
             upto: The `seq` of the last row to delete.
         """
 
-    def watch(self, stream: str, after: int = 0) -> AsyncGenerator[Row, None]:
+    def watch(self, stream: str, after: int = 0) -> AsyncGenerator[Row]:
         """Follow a stream indefinitely. If the server is unreachable, wait for it.
 
         Args:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 import pytest
 from hypothesis import HealthCheck, settings
@@ -12,17 +12,16 @@ from hypothesis import HealthCheck, settings
 DEEP = os.environ.get("HEXDAG_DEPTH") == "deep"
 QUICK = 10  #: `make test` draws one example in so many
 
-T = TypeVar("T")
 
 deep = pytest.mark.skipif(not DEEP, reason="`make test-deep` runs it")
 
 
-def either(quick: T, deep: T) -> T:
+def either[T](quick: T, deep: T) -> T:
     """What a check takes: a part in `make test`, the whole before a release."""
     return deep if DEEP else quick
 
 
-def first_or_all(cases: Sequence[T]) -> Sequence[T]:
+def first_or_all[T](cases: Sequence[T]) -> Sequence[T]:
     """The cases of a test that repeat one wiring: the first for each change, and all before a release."""
     return either(cases[:1], cases)
 

@@ -83,7 +83,7 @@ def pins_of(programs: Path) -> set[str]:
 def installation(source: str, folder: Path, *projects: Path) -> Path:
     """Install each project in turn, from a wheel or from the clone's last commit, and return the programs.
 
-    Wheels go beside the oldest libraries, which only the oldest Python has. The clone gets the newest."""
+    Wheels go beside the oldest libraries. The clone gets the newest."""
     if source == "clone":
         urls = {ROOT: f"git+file://{ROOT}", JUDGE: f"git+file://{ROOT}#subdirectory=extensions/judge"}
         return environment(folder, *((urls[project],) for project in projects))

@@ -84,14 +84,6 @@ def test_no_bound_admits_a_release_without_what_is_used(name: str, release: str)
     assert not [str(found) for found in bounds if found.specifier.contains(release)]
 
 
-@pytest.mark.parametrize("text", ["ipython==7.34.0", "ipywidgets==7.7.1", "pandas==2.2.2", "traitlets==5.7.1"])
-def test_installing_replaces_nothing_that_colab_pins(text: str) -> None:
-    """A newer IPython makes Colab's kernel crash at each start: googlecolab/colabtools#5580."""
-    name, release = text.split("==")
-    bounds = [found for found in map(Requirement, NAMED) if found.name == name]
-    assert [found.specifier.contains(release) for found in bounds] == [True]
-
-
 def test_no_contract_is_excused() -> None:
     contracts = PYPROJECT["tool"]["importlinter"]["contracts"]
     assert contracts
@@ -103,7 +95,7 @@ def test_no_contract_is_excused() -> None:
 #: imported only where the user's own value or environment has brought them
 BROUGHT_BY_THE_USER = {"botocore", "duckdb", "polars", "pyarrow", "pytz", "requests", "sklearn", "sqlalchemy", "torch"}
 #: modules whose package is a fixed part of a declared one
-PARTS = {"distributed": "dask", "mcp_types": "mcp", "annotationlib": "hexdag-lab"}  # the last is of Python 3.14
+PARTS = {"distributed": "dask", "mcp_types": "mcp"}
 
 
 @pytest.mark.slow

@@ -14,7 +14,6 @@ import sys
 from collections.abc import Iterable, Iterator, Mapping
 from enum import StrEnum
 from pathlib import Path
-from typing import TypeVar
 
 from hexdag_lab.cli.overview import TASKS
 from hexdag_lab.core.base.errors import HexdagError
@@ -24,8 +23,6 @@ from hexdag_lab.views.web import api
 
 DOCS = Path(__file__).parents[1]
 BEGIN, END = "<!-- tables:begin -->", "<!-- tables:end -->"
-
-State = TypeVar("State", bound=StrEnum)
 
 
 def states() -> str:
@@ -53,7 +50,9 @@ def states() -> str:
     return "\n\n".join(parts)
 
 
-def table(head: tuple[str, ...], transitions: Mapping[State, frozenset[State]], facts: Mapping[State, str]) -> str:
+def table[State: StrEnum](
+    head: tuple[str, ...], transitions: Mapping[State, frozenset[State]], facts: Mapping[State, str]
+) -> str:
     """One row for each state, in the order of the code."""
     lines = [_row(head), _row("---" for _ in head)]
     for state, following in transitions.items():
@@ -61,7 +60,7 @@ def table(head: tuple[str, ...], transitions: Mapping[State, frozenset[State]], 
     return "\n".join(lines)
 
 
-def diagram(transitions: Mapping[State, frozenset[State]]) -> str:
+def diagram[State: StrEnum](transitions: Mapping[State, frozenset[State]]) -> str:
     """The transitions as a Mermaid diagram, which forges draw."""
     ends = sorted(state for state, following in transitions.items() if not following)
     lines = [f"    {state} --> {after}" for state, following in transitions.items() for after in sorted(following)]

@@ -51,6 +51,6 @@ def _run_editor(text: str) -> str:
         path.write_bytes(f"{text}\n".encode())  # editors end a file with a line break
         try:
             subprocess.run([*shlex.split(editor), path], check=True)
-        except (OSError, subprocess.CalledProcessError):
+        except OSError, subprocess.CalledProcessError:
             raise Refused(f"the editor {editor} has failed, so no vote was cast", rule="editor", fix=fix) from None
         return path.read_bytes().decode().removesuffix("\n")

@@ -7,19 +7,16 @@ import sys
 import traceback
 from pathlib import Path
 from types import ModuleType
-from typing import TypeVar
 
 from hexdag_lab.core.base.errors import HexdagError
 
-T = TypeVar("T")
 
-
-def load(target: str, kind: type[T], default: str) -> T:
+def load[T](target: str, kind: type[T], default: str) -> T:
     """Run a file and return the value of type `kind` that `target` names; `default` is used if it has no name."""
     return load_with_module(target, kind, default)[0]
 
 
-def load_with_module(target: str, kind: type[T], default: str) -> tuple[T, ModuleType]:
+def load_with_module[T](target: str, kind: type[T], default: str) -> tuple[T, ModuleType]:
     """Return the value of `load`, and the module that has it."""
     file, _, name = target.partition(":")
     path = Path(file).resolve()

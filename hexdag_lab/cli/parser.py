@@ -63,10 +63,10 @@ class CommandParser(argparse.ArgumentParser):
         options.script_args = words[len(own) + 1 :]
         return options, unknown
 
-    def format_help(self) -> str:
+    def format_help(self, formatter: argparse.HelpFormatter | None = None) -> str:
         """List the command's own groups before the general options."""
         self._action_groups.sort(key=lambda group: group is self._optionals)
-        return super().format_help()
+        return super().format_help(formatter)
 
 
 class MainParser(argparse.ArgumentParser):
@@ -82,7 +82,7 @@ class MainParser(argparse.ArgumentParser):
         self._lists_all = "--all" in words  # argparse prints the help before it has read what follows
         return super().parse_known_args(["--help"] if words in ([], ["--all"], ["help"]) else words, namespace)
 
-    def format_help(self) -> str:
+    def format_help(self, formatter: argparse.HelpFormatter | None = None) -> str:
         return overview(self.summaries, everything=self._lists_all)
 
     def error(self, message: str) -> NoReturn:

@@ -11,7 +11,7 @@ from contextlib import nullcontext, suppress
 from functools import partial, wraps
 from os import PathLike
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Literal, Self, TypeAlias, TypedDict, TypeVar, Unpack
+from typing import TYPE_CHECKING, Any, Literal, Self, TypedDict, TypeVar, Unpack
 from weakref import WeakValueDictionary
 
 from hexdag_lab.agents import Agent, HumanAgent, name_of
@@ -110,7 +110,7 @@ if TYPE_CHECKING:
 DEFAULT_STORE = "sqlite:///.hexdag/lab.db"
 
 AgentT = TypeVar("AgentT", bound=Agent)
-PoolLike: TypeAlias = "Literal['dask', 'inline'] | str | Client | Pool"
+type PoolLike = Literal["dask", "inline"] | str | Client | Pool
 Schedule = Literal["ready", "waves"]
 NoticeName = Literal["needed", "reminder", "failed", "rests"]
 

@@ -79,7 +79,7 @@ def checked_values(
             if value is None:
                 continue
             raise _not_made(node, name, value, str(error)) from None
-        except (LookupError, TypeError, ValueError, SyntaxError):
+        except LookupError, TypeError, ValueError, SyntaxError:
             kind = hints().get(name, Any)
         found[name] = _converted(node, name, _member(kind, value), kind, names)
     return found
@@ -146,7 +146,7 @@ def _converted(node: str, name: str, value: Any, kind: Any, names: ClassNames = 
             known = {**vars(typing), **_TYPES, **{key: cls for key, cls in names().items() if cls}}
             adapter.rebuild(raise_errors=False, _types_namespace=known)
         made = adapter.validate_python(value)
-    except (PydanticUserError, TypeError):  # pydantic cannot check this type
+    except PydanticUserError, TypeError:  # pydantic cannot check this type
         own = [cls for cls in names().values() if cls and is_value(cls)]
         if value is not None and any(is_dataclass(part) or part in own for part in (kind, *typing.get_args(kind))):
             raise _not_made(node, name, value, shown(kind)) from None

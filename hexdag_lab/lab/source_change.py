@@ -76,7 +76,7 @@ def stored_functions(shipping: Shipping) -> FunctionText:
         try:
             blob = shipping.blobs.get(spec.blob.partition(".")[0]) if spec.blob else b""
             return source_in(from_blob(blob, shipping.key.mac))
-        except (HexdagError, OSError):
+        except HexdagError, OSError:
             return ""
 
     return text

@@ -74,7 +74,7 @@ def has_module_text(file: Path, module: str, text: str) -> bool:
     """Return whether a module of a studied `file` has a text now, whatever its line endings are."""
     try:
         [present] = _code_of(module_path(file, module))
-    except (OSError, ValueError, SyntaxError):
+    except OSError, ValueError, SyntaxError:
         return False
     return present.rstrip().splitlines() == text.rstrip().splitlines()
 
@@ -104,7 +104,7 @@ def has_same_code(state: RunState, plan: FilePlan, path: Path) -> bool | None:
     The changeable cells may be those of any version of the run."""
     try:
         now = _code_lines(map(masked_code, _code_of(path)))
-    except (OSError, ValueError, SyntaxError, LookupError, TypeError):
+    except OSError, ValueError, SyntaxError, LookupError, TypeError:
         return None
     if any(begins_with(now, then) for then in _tidied_versions(state, plan)):
         return True
@@ -121,7 +121,7 @@ def has_same_code(state: RunState, plan: FilePlan, path: Path) -> bool | None:
 
 def begins_with(lines: Sequence[str], first: Sequence[str]) -> bool:
     """Return whether some lines begin with others, whichever release has masked their secrets."""
-    return len(lines) >= len(first) and all(map(is_same_but_for_masks, lines, first))
+    return len(lines) >= len(first) and all(map(is_same_but_for_masks, lines, first, strict=False))
 
 
 def _tidied_versions(state: RunState, plan: FilePlan) -> Iterator[list[str]]:

@@ -98,8 +98,5 @@ def _cell(file: str) -> tuple[str, list[str]]:
 
 def _label(compiler: Any, file: str) -> Iterable[str] | None:
     """Return the words that name a cell's file, such as "Cell" and "In[3]"; None for any other file."""
-    if hasattr(compiler, "format_code_name"):
-        label: Iterable[str] | None = compiler.format_code_name(file)
-        return label
-    # IPython 7 does not remember the numbers of its cells.
-    return ["Cell"] if file in getattr(linecache, "_ipython_cache", ()) else None
+    label: Iterable[str] | None = compiler.format_code_name(file) if hasattr(compiler, "format_code_name") else None
+    return label

@@ -12,7 +12,7 @@ from concurrent.futures import Future
 from contextlib import closing, contextmanager, suppress
 from functools import partial
 from queue import Empty, SimpleQueue
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 from urllib.parse import urlsplit
 
 from hexdag_lab.support.step_handles import Decision
@@ -23,8 +23,6 @@ from .pacing.pacer import PaceableHandle, PacedCall
 from .recorder import CallEnd, CallHandle, MadeResponse, Recorder, TakesBills, done_future
 from .request import ModelRequest
 from .response import ResponseReader
-
-T = TypeVar("T")
 
 POLL_INTERVAL = 0.1  #: seconds; a node's timeout cannot interrupt a thread that waits without end
 #: They describe the user's content, and not the one that also asks for the usage.
@@ -184,7 +182,7 @@ def _first_argument(error: object) -> object:
 # -- blocking
 
 
-def wait(future: Future[T]) -> T:
+def wait[T](future: Future[T]) -> T:
     """Block until the recorder answers. It wakes regularly, so that the thread can be interrupted."""
     decision = future if isinstance(future, Decision) else None
     if decision is None and future.done():
@@ -295,7 +293,7 @@ def _wait_unless_interrupted(recorded: Future[None], error: BaseException) -> No
 # -- async
 
 
-async def wait_async(future: Future[T]) -> T:
+async def wait_async[T](future: Future[T]) -> T:
     if future.done():
         return future.result()
     try:

@@ -46,6 +46,6 @@ def is_read_by_body(path: str) -> bool:
 def _is_graphql_query(body: bytes) -> bool:
     try:
         query = json.loads(body)["query"]
-    except (ValueError, LookupError, TypeError, RecursionError):
+    except ValueError, LookupError, TypeError, RecursionError:
         return False
     return isinstance(query, str) and bool(query) and "mutation" not in query

@@ -145,7 +145,7 @@ def _public_price(provider: Provider, model: ModelInfo, usage: TokenUsage, tier:
     counts = {name: count for name, count in usage._asdict().items() if count}
     try:
         return Fraction(model.calc_price(Usage(**counts), provider, price_context=dict(tier)).total_price)
-    except (LookupError, ValueError):
+    except LookupError, ValueError:
         return None
 
 

@@ -118,7 +118,7 @@ class TakesBills(Protocol):
         """Take a request for the response of an earlier call. It has no body, and is always sent."""
 
 
-def done_future(value: T) -> Future[T]:
+def done_future[T](value: T) -> Future[T]:
     """Return a future that has its result."""
     future = Future[T]()
     future.set_result(value)
@@ -272,7 +272,7 @@ def _follow_thread_pool(module: ModuleType) -> None:
         setattr(module.ThreadPool, name, following(getattr(module.ThreadPool, name)))
 
 
-def _run_job(scope: _Scope, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> T:
+def _run_job[T](scope: _Scope, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> T:
     thread = threading.current_thread()
     _of_threads[thread] = scope  # the job may switch to an empty context
     try:

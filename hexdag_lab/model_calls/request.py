@@ -64,7 +64,7 @@ class ModelRequest:
             if content.startswith(_GZIP):
                 content = zlib.decompressobj(wbits=31).decompress(content, MAX_UNPACKED_BYTES)
             body = json.loads(content)
-        except (ValueError, RecursionError, zlib.error):
+        except ValueError, RecursionError, zlib.error:
             return None
         if not isinstance(body, dict) or not api_format.is_call(path, body):
             return None

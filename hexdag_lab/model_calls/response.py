@@ -68,7 +68,7 @@ class ResponseReader:
         try:
             for event in take_events(self._unread_frames):
                 self.feed_text(json.dumps(event).encode() + b"\n")
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             self.answer.note_error("the stream is damaged")
         return chunk
 
@@ -145,7 +145,7 @@ class ResponseReader:
 def _parse(content: bytes) -> object:
     try:
         return json.loads(content)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
 
 

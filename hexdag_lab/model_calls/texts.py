@@ -58,7 +58,7 @@ class CallTexts(NamedTuple):
         api_format = format_of(self.path)
         try:
             return [] if api_format is None else api_format.messages(as_object(json.loads(self.request)))
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             return []
 
     def results_for(self, earlier: CallTexts) -> list[str]:
@@ -66,7 +66,7 @@ class CallTexts(NamedTuple):
         api_format = format_of(self.path)
         try:
             results = [] if api_format is None else api_format.tool_results(as_object(json.loads(self.request)))
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             return []
         count = len(earlier.answer().tools)
         results = [result for result in results if result.id in earlier.response][-count:]

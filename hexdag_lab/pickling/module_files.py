@@ -65,7 +65,7 @@ def collect(names: Iterable[str], known: Mapping[str, ModuleFile]) -> dict[str, 
         seen.add(name)
         try:
             file = known.get(name) or (_read(name) if not parent or parent in found else None)
-        except (SyntaxError, ValueError):
+        except SyntaxError, ValueError:
             compiled.add(top)
             continue
         if file is not None:
@@ -100,7 +100,7 @@ def imported_by(text: str, package: str) -> tuple[str, ...]:
     """The modules that a text may import."""
     try:
         return tuple(imports_in(compile(text, "<module>", "exec", dont_inherit=True), package))
-    except (SyntaxError, ValueError):  # it is reported when the module is imported
+    except SyntaxError, ValueError:  # it is reported when the module is imported
         return ()
 
 

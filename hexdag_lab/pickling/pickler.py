@@ -26,8 +26,8 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from enum import Enum
 from functools import partial, reduce, singledispatchmethod
-from operator import or_
-from types import CodeType, FunctionType, ModuleType
+from operator import getitem, or_
+from types import CodeType, FunctionType, LazyImportType, ModuleType
 from typing import Any, NamedTuple
 from uuid import uuid4
 
@@ -291,6 +291,10 @@ def _code(code: CodeType) -> Any:
     return make, tuple(code.co_filename if part == "<dynamic-code>" else part for part in parts)
 
 
+def _lazy_import(pending: LazyImportType) -> Any:
+    return getitem, ((pending.resolve(),), 0)  # a reducer cannot just return another object
+
+
 def _open_file(file: io.TextIOWrapper) -> Any:
     raise TypeError(f"cannot pickle an open file ({getattr(file, 'name', '?')})")
 
@@ -306,7 +310,12 @@ def register_all(dispatcher: Any, registry: Mapping[type, Any]) -> None:
 
 
 _reduce_code = cloudpickle.Pickler.dispatch_table[CodeType]
-_REDUCERS: dict[type, Any] = {CodeType: _code, io.TextIOWrapper: _open_file, singledispatchmethod: _dispatching_method}
+_REDUCERS: dict[type, Any] = {
+    CodeType: _code,
+    LazyImportType: _lazy_import,
+    io.TextIOWrapper: _open_file,
+    singledispatchmethod: _dispatching_method,
+}
 
 
 class Pickler(cloudpickle.Pickler):  # type: ignore[misc]  # cloudpickle has no types

@@ -155,7 +155,7 @@ def parameters_of(fn: Callable[..., Any]) -> Mapping[str, inspect.Parameter]:
     """A function's parameters by name; empty if it has no signature, such as some functions in C."""
     try:
         return inspect.signature(fn).parameters
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return {}
 
 
@@ -193,7 +193,7 @@ def function_text(fn: Any) -> str:
     """The text of a function; empty if there is none."""
     try:
         return dedent(inspect.getsource(fn))
-    except (OSError, TypeError, IndexError, SyntaxError):
+    except OSError, TypeError, IndexError, SyntaxError:
         return ""
 
 

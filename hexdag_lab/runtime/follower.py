@@ -116,7 +116,7 @@ class Remote:
     async def _command(self, run: str, message: Message | LeaderRequest) -> Any:
         try:
             return await self._asked_leader(run, message)
-        except (HexdagError, asyncio.CancelledError):
+        except HexdagError, asyncio.CancelledError:
             if self.broken is not None:  # closed meanwhile, and the store with it
                 raise self.broken from None
             raise

@@ -40,7 +40,7 @@ def process_gone(owner: str) -> bool:
         os.kill(int(pid), 0)
     except ProcessLookupError:
         return True
-    except (PermissionError, OverflowError):
+    except PermissionError, OverflowError:
         pass  # the process exists, but belongs to another user
     if space.startswith(_BOOT):  # a start time that differs proves nothing there: it moves when the clock is set
         return _start_of(int(pid)) == "ended"
@@ -71,7 +71,7 @@ def _start_of(pid: int) -> str | None:
     try:
         process = psutil.Process(pid)
         return "ended" if process.status() == psutil.STATUS_ZOMBIE else f"{process.create_time():.2f}"
-    except (psutil.Error, OverflowError):
+    except psutil.Error, OverflowError:
         return None
 
 

@@ -70,5 +70,5 @@ def is_abandoned(folder: Path) -> bool:
         return True
     try:
         return process_gone((folder / OWNER).read_text("utf-8"))
-    except (OSError, ValueError):  # without a readable owner, it may be in use
+    except OSError, ValueError:  # without a readable owner, it may be in use
         return False

@@ -29,7 +29,7 @@ AGAIN = 0.5  #: seconds until a task that does not end is cancelled again
 _threads: WeakValueDictionary[int, LoopThread] = WeakValueDictionary()  #: by the `id` of their loops
 
 
-def submitted(work: Coroutine[Any, Any, T], loop: asyncio.AbstractEventLoop) -> Future[T]:
+def submitted[T](work: Coroutine[Any, Any, T], loop: asyncio.AbstractEventLoop) -> Future[T]:
     """Start a coroutine on the loop of another thread; its result comes in the future. Raises `HexdagError` after the
     loop's end."""
     if (thread := _threads.get(id(loop))) is not None:
@@ -40,7 +40,7 @@ def submitted(work: Coroutine[Any, Any, T], loop: asyncio.AbstractEventLoop) -> 
     raise HexdagError("this lab is closed")
 
 
-def result(future: Future[T], timeout: float | None = None) -> T:
+def result[T](future: Future[T], timeout: float | None = None) -> T:
     """The result of something on the loop of another thread. Raises `HexdagError` if that ends before it."""
     try:
         return future.result(timeout)
@@ -115,7 +115,7 @@ async def _cancel_all() -> None:
     await loop.shutdown_default_executor()
 
 
-def started(work: Coroutine[Any, Any, T], tasks: set[asyncio.Task[T]]) -> asyncio.Task[T]:
+def started[T](work: Coroutine[Any, Any, T], tasks: set[asyncio.Task[T]]) -> asyncio.Task[T]:
     """Start a task, which is in `tasks` until it ends."""
     task = asyncio.create_task(work)
     tasks.add(task)
@@ -143,7 +143,7 @@ async def cancelled(tasks: Iterable[asyncio.Task[Any]]) -> None:
                 task.exception()  # retrieve the exception, because nobody else will
 
 
-async def on_thread(call: Callable[[], T], name: str) -> T:
+async def on_thread[T](call: Callable[[], T], name: str) -> T:
     """The result of a call in its own thread. If this is cancelled, the call continues there.
 
     Every error of the call is raised as an `Exception`, also SystemExit, which would otherwise end the event loop."""

@@ -277,7 +277,7 @@ def score(
 def _parameters_of(metric: Any) -> list[inspect.Parameter]:
     try:
         return list(inspect.signature(metric).parameters.values())
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return []
 
 
@@ -453,7 +453,7 @@ def _try(metric: Metric, labels: Any, predictions: Any, keywords: dict[str, Any]
 def _value_of_perfect(metric: Metric, rows: ScoredRows, shift: int) -> float | None:
     try:
         predictions = rows.perfect_predictions(shift=shift)
-    except (TypeError, ValueError, IndexError):  # such as lists of several lengths
+    except TypeError, ValueError, IndexError:  # such as lists of several lengths
         return None
     return _try(metric, rows.labels, predictions, rows.keywords)
 
@@ -540,7 +540,7 @@ def _value_with_each_class(metric: Metric, rows: ScoredRows, keep: NDArray[np.bo
     try:
         predictions = np.array(rows.predictions)
         predictions[sole] = rows.perfect_predictions()[sole]
-    except (TypeError, ValueError, IndexError):  # such as lists of several lengths
+    except TypeError, ValueError, IndexError:  # such as lists of several lengths
         return None
     return _try(metric, *rows.select(keep | sole, predictions))
 

@@ -163,7 +163,7 @@ class ScoredRows:
             return np.asarray(numbers.reshape(-1, 1) == np.arange(predictions.shape[1]), float)
         numbers = numbers.reshape(predictions.shape)
         if len(classes) == 2 and not np.isin(predictions, classes).all():  # the chance of the second class
-            return numbers.astype(float)
+            return np.asarray(numbers, float)
         perfect: NDArray[Any] = classes[numbers]
         return perfect
 

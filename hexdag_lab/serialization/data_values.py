@@ -162,7 +162,7 @@ def _collect_suspects(table: Any) -> Any:
     polars = sys.modules["polars"]
     try:
         return table.select(list(map(polars.col, filter(_may_name_secret, table.collect_schema())))).collect()
-    except (polars.exceptions.PolarsError, OSError):  # then no code can read it either
+    except polars.exceptions.PolarsError, OSError:  # then no code can read it either
         return polars.DataFrame()
 
 

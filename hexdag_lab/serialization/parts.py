@@ -54,7 +54,7 @@ def write(data: bytes, buffers: Sequence[Any], layouts: Sequence[Layout], put: C
     count, share = sum(len(_cuts(layout)) for layout in layouts), 1
     while count > share * (MOST_PARTS - 1):
         share *= 2
-    pieces = chain.from_iterable(map(_pieces, buffers, layouts))
+    pieces = chain.from_iterable(map(_pieces, buffers, layouts, strict=False))
     while group := list(islice(pieces, share)):
         names.append(put(b"".join(piece.data for piece in group)))
     return names

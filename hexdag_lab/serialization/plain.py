@@ -150,7 +150,7 @@ class _Writer:
         try:
             layout = _layout(array.dtype)
             exact = _dtype(layout) == array.dtype and not array.dtype.metadata  # NumPy 1 unpickles dates with {}
-        except (TypeError, ValueError):
+        except TypeError, ValueError:
             exact = False
         if not exact:
             raise refusal(place, f"has the dtype {array.dtype}")

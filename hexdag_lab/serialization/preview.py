@@ -91,7 +91,7 @@ def _number(value: Any) -> float | None:
         return None
     try:
         number = float(value)
-    except (TypeError, ValueError, OverflowError):
+    except TypeError, ValueError, OverflowError:
         return None
     return number if isfinite(number) else None
 
@@ -341,7 +341,7 @@ def fitted(shown: Preview, room: int) -> Preview:
         for done, place in enumerate(sorted(range(len(parts)), key=lambda place: size_of(parts[place]))):
             smaller[place] = fitted(parts[place], left // (len(parts) - done))
             left -= size_of(smaller[place])
-        return shown._replace(data={**shown.data, "parts": list(map(_part, names, smaller))})
+        return shown._replace(data={**shown.data, "parts": list(map(_part, names, smaller, strict=False))})
     if shown.kind in ("table", "image", "chart"):
         return Preview("none", f"{shortened(shown.text, 200)} ({size:,} bytes, too large for a preview)")
     shown = shown._replace(text=shortened(shown.text, max(room, CELL)))

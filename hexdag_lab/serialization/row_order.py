@@ -21,7 +21,7 @@ def unordered_digest(value: Any) -> str:
         return ""
     try:
         return _digest(value).hex()
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return ""
 
 
@@ -72,7 +72,7 @@ def _pandas_digest(table: Any) -> bytes:
     header = ascii(list(frame.dtypes.astype(str).items())).encode()
     try:
         hashes = pd.util.hash_pandas_object(table, index=has_labels, categorize=False)
-    except (TypeError, ValueError):  # such as a list in a cell
+    except TypeError, ValueError:  # such as a list in a cell
         return _digest_of_parts([header, _digest(list(frame.itertuples(index=has_labels, name=None)))])
     return _digest_of_parts([header, np.sort(hashes.to_numpy()).tobytes()])
 

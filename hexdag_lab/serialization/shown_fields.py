@@ -79,7 +79,7 @@ def read_fields(ref: ValueRef) -> ShownFields | None:
     try:
         text = zlib.decompressobj().decompress(ref.fields, MAX_READ)
         return ShownFields(*json.loads(text, object_hook=_with_decimal))
-    except (zlib.error, ValueError, TypeError, RecursionError):
+    except zlib.error, ValueError, TypeError, RecursionError:
         return None
 
 

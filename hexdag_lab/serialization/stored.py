@@ -63,7 +63,7 @@ def fetched(ref: ValueRef, fetch: ReadBlob) -> Original:
     if ref.inline is None:
         data, buffers = parts.read(_blob(name, fetch) for name in ref.parts)
     else:
-        data, buffers = parts.read(map(values.checked, ref.parts, _unpacked(ref.inline)))
+        data, buffers = parts.read(map(values.checked, ref.parts, _unpacked(ref.inline), strict=False))
     return Original(ref.codec, data, tuple(buffers))
 
 

@@ -5,14 +5,11 @@ from __future__ import annotations
 import gc
 import threading
 from collections.abc import Callable
-from typing import Generic, TypeVar
-
-T = TypeVar("T")
 
 YOUNG = 10_000  #: objects between two looks for garbage; Python's own is 700, in some releases 2,000
 
 
-class Borrowed(Generic[T]):
+class Borrowed[T]:
     """A setting that is changed while it is needed: `ours` computes the wanted value from the current one."""
 
     def __init__(self, read: Callable[[], T], write: Callable[[T], None], ours: Callable[[T], T]) -> None:

@@ -12,7 +12,7 @@ def json_or_text(text: str) -> Any:
     """Return the value of JSON. Anything else stays text, so that words need no quotes."""
     try:
         return json.loads(text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return text
 
 

@@ -200,5 +200,5 @@ def other_results(rng: Random, state: RunState) -> Changeset | None:
             case 3:
                 return rerun_stale(state)
         return reverted(state, rng.randrange(1, state.version + 1))
-    except (Refused, IndexError, ValueError):
+    except Refused, IndexError, ValueError:
         return None

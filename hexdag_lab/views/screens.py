@@ -154,7 +154,7 @@ def _card_widget(proposal: ProposalHandle, *, hides: str) -> dict[str, Any]:
         from .notebook.widget import ProposalWidget
 
         return _bundle_of(ProposalWidget(run_holding(proposal), proposal.id, hides=hides))
-    except (ImportError, HexdagError):  # there are no widgets, or the lab is gone
+    except ImportError, HexdagError:  # there are no widgets, or the lab is gone
         return {}
 
 
@@ -182,7 +182,7 @@ def _display_approvals(proposal: ProposalHandle) -> bool:
         from .notebook.widget import InboxWidget
 
         publish_display_data(_bundle_of(InboxWidget(lab_of(run_holding(proposal)))))
-    except (ImportError, HexdagError):  # there are no widgets, or the lab is gone
+    except ImportError, HexdagError:  # there are no widgets, or the lab is gone
         return False
     return True
 

@@ -75,7 +75,7 @@ def _make_cache_optional(caching: Any) -> None:
     def init(self: Any, function: Any) -> None:
         try:
             usual(self, function)
-        except (OSError, RuntimeError):
+        except OSError, RuntimeError:
             self._cache_path = None  # numba's own `__init__` has failed before it could set this
             self.disable()
 

@@ -149,7 +149,7 @@ def reload_seconds(lab: hx.Lab, home: Path) -> float:
 # -- moves
 
 
-def walk(home: str, steps: int = 60) -> Generator[int, None, None]:
+def walk(home: str, steps: int = 60) -> Generator[int]:
     """Steps of 10 ms, each with a safe point."""
     for step in range((hx.context().restored or 0) + 1, steps + 1):
         time.sleep(0.01)

@@ -88,7 +88,9 @@ def is_same_score(ours: float | None, theirs: float | None) -> bool:
 
 def row(work: Workload) -> str:
     script, study = as_script(work), apart(as_study, work)
-    assert all(map(is_same_score, study.scores, script.scores)), f"{study.scores} differs from {script.scores}"
+    assert all(map(is_same_score, study.scores, script.scores, strict=False)), (
+        f"{study.scores} differs from {script.scores}"
+    )
     times = f"{script.seconds:.1f} s | {study.seconds:.1f} s | {study.seconds / script.seconds:.2f}x"
     return f"| {work.name} | {len(work.ideas)} | {times} |"
 

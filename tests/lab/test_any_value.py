@@ -96,7 +96,7 @@ def changed(record, place, value):
     nested = rest and (isinstance(old, Ask | Bookmark | Call | Failure | Move) or hasattr(old, "_fields"))
     try:
         return replace(record, **{name: changed(old, rest - 1, value) if nested else value})
-    except (TypeError, ValueError, ArithmeticError):  # a `Call` checks its numbers itself
+    except TypeError, ValueError, ArithmeticError:  # a `Call` checks its numbers itself
         return record
 
 

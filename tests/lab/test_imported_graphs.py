@@ -14,7 +14,7 @@ from pydantic import BaseModel
 
 import hexdag_lab as hx
 
-HEXDAG = "hexdag 0.8 is not installed: it needs Python 3.12, and is in the group `bench`"
+HEXDAG = "hexdag 0.8 is not installed: it is in the group `bench`"
 
 
 def results(lab: hx.Lab, dag: hx.Dag, **inputs: Any) -> Any:

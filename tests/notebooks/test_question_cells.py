@@ -1,10 +1,8 @@
 """What a question's cell gets from its kernel: in a browser, under nbclient and nbval, and in a terminal."""
 
 import json
-import os
 import subprocess
 import sys
-from contextlib import closing
 
 import pytest
 
@@ -13,11 +11,10 @@ from hexdag_lab.views.model.messages import ToPage
 from tests.agents.llm.computing.kit import COMPUTES, python
 from tests.views.protocol import is_declared
 
-from .kernels import ROOT, Kernel
+from .kernels import Kernel
 from .question_kit import ASK_HALF, ASK_TOTAL, DATA, TOTAL, WORDS, Models
 
 pytestmark = [*COMPUTES, pytest.mark.slow, pytest.mark.timeout(300)]
-COLAB = ROOT / ".venv-colab" / "site-packages"
 COUNT_THREADS = """import threading
 print(sum(thread.name in ("hexdag-view", "hexdag-observer") for thread in threading.enumerate()))"""
 
@@ -178,15 +175,6 @@ def test_the_answer_stays_if_the_lab_is_closed_at_once(page, models):
         page.run(cell)
     page.until(lambda: all(part in page.picture["text/html"] for part in ("read by", "345")))
     page.question(state="done")
-
-
-@pytest.mark.skipif(not COLAB.exists(), reason="Colab's pins are not here: sh .ci/colab")
-def test_the_answer_arrives_with_colabs_pins(tmp_path, models):
-    with closing(Page(tmp_path, path=os.pathsep.join([str(COLAB), str(ROOT)]))) as page:
-        for cell in (models.first_cell(), DATA, ASK_TOTAL):
-            page.run(cell)
-        page.question(state="done", words=WORDS)
-        page.until(lambda: "read by" in page.picture["text/html"])
 
 
 def test_an_executed_notebook_has_the_answer_of_its_last_cell_and_nbval_agrees(tmp_path, models):

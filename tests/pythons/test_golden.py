@@ -44,7 +44,7 @@ class Point:
         return math.hypot(self.x, self.y)
 
     @classmethod
-    def origin(cls) -> "Point":
+    def origin(cls) -> "Point":  # noqa: UP037
         return cls(0.0)
 
 

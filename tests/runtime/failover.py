@@ -137,7 +137,7 @@ class Editor:
                 (self.acknowledged if proposal.state == "APPLIED" else self.unsure).append(name)
             except hx.AlreadyDecided:  # the run is over
                 return
-            except (hx.HexdagError, TimeoutError):
+            except hx.HexdagError, TimeoutError:
                 self.unsure.append(name)
             self._stop.wait(0.02)
 

@@ -100,7 +100,7 @@ class Peer:
             else:
                 change = on.remove_node(self.chance.choice(names))
             self.draft.edit(change, wait=False)
-        except (DagError, HexdagError):  # it would close a cycle, or it is gone by now
+        except DagError, HexdagError:  # it would close a cycle, or it is gone by now
             return
 
     def propose(self) -> None:

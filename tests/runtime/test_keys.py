@@ -91,7 +91,7 @@ def test_no_changed_byte_of_a_signed_message_comes_through(place: int, change: i
     try:
         message = loads(bytes(row))
         same = message == SIGNED or replace(message, at=SIGNED.at) == SIGNED  # its time is not what is signed
-    except (SchemaError, UnicodeDecodeError, TypeError):
+    except SchemaError, UnicodeDecodeError, TypeError:
         return  # it cannot be read
     if isinstance(message, ms.CastBallot) and not same:
         assert isinstance(answer(STATE, message), Refused)

@@ -45,7 +45,7 @@ def note(path: str, line: str) -> None:
         os.close(handle)
 
 
-def train(home: str, steps: int = STEPS, guarded: bool = False) -> Generator[int, None, None]:
+def train(home: str, steps: int = STEPS, guarded: bool = False) -> Generator[int]:
     """Counts to `steps`, and waits in the middle of each step for which there is a gate that is shut.
 
     `guarded`: it asks before it writes whether it is still the one to do so."""

@@ -25,7 +25,7 @@ def git(root: Path, *arguments: str) -> str:
     """Return what git prints; "" if it fails or is missing, as in an unpacked archive."""
     try:
         done = subprocess.run(["git", *arguments], cwd=root, capture_output=True, check=True)
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         return ""
     return done.stdout.decode(errors="replace").rstrip("\n")
 
@@ -92,7 +92,7 @@ def _code_of(source: str) -> dict[ast.stmt, str]:
     """Return a module's statements, each with its text in one format, without imports, comments and docstrings."""
     try:
         module = ast.parse(source)
-    except (SyntaxError, ValueError):  # the change may be the fix for that
+    except SyntaxError, ValueError:  # the change may be the fix for that
         return {ast.Pass(): source}
     _keep_only_code(module)
     return {statement: ast.unparse(statement) for statement in module.body}

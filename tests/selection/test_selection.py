@@ -79,7 +79,7 @@ def project(tmp_path):
     write(root, "pytest.ini", "[pytest]\naddopts = --import-mode=importlib -p xdist.plugin -p tests.selection.plugin")
     draw_share(root, 0)  # the first commit's hash differs each time, and so would its lot
     write(root, ".gitignore", "__pycache__\nbuild\n")
-    for name in ("bootstrap", "node-modules", "packages", "colab"):
+    for name in ("bootstrap", "node-modules", "packages"):
         write(root, f".ci/{name}", "")
     for name in ("Makefile", ".ci/run"):
         shutil.copy(ROOT / name, root / name)

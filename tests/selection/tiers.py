@@ -79,7 +79,6 @@ NOT_QUICK = frozenset({"slow", "browser", "dask", "kernel", "server"})
 #: CI runs the slow tests of these whatever has changed, as it does every test that is not slow.
 ALWAYS = (
     "tests/acceptance/",
-    "tests/notebooks/test_colab.py",
     "tests/released/test_released.py::test_what_was_stored",
     "tests/simulation/",
 )

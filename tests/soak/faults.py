@@ -53,7 +53,7 @@ class Faults(threading.Thread):
                     with self._log.open("a") as log:
                         print(f"{time.time():.2f} {kind}", file=log)
                 self._service.keep()
-            except (psutil.Error, ProcessLookupError, FileNotFoundError):
+            except psutil.Error, ProcessLookupError, FileNotFoundError:
                 continue  # the victim ended by itself
             except Exception as error:
                 self.wrong.append(f"{kind}: {type(error).__name__}: {error}")

@@ -95,7 +95,7 @@ def test_bad_values_are_refused_and_the_vote_stays_open(lab, monkeypatch):
     @hx.tool(approve=True, edited=lambda result, arguments: result)
     def ship(
         count: Annotated[int, Field(le=10)],
-        speed: "Literal['slow', 'fast']",
+        speed: "Literal['slow', 'fast']",  # noqa: UP037
         tags: list[str],
         day: date,
         code: Annotated[str, AfterValidator(str.upper)],

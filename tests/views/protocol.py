@@ -21,7 +21,7 @@ def is_declared(message: Any, union: Any) -> bool:
     """Whether a message, as JSON, is exactly one of those in `union`."""
     try:
         adapter_of(union).validate_json(json.dumps(message), strict=True, extra="forbid")
-    except (ValidationError, TypeError):
+    except ValidationError, TypeError:
         return False
     return True
 

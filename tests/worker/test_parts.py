@@ -152,7 +152,7 @@ def test_a_value_with_very_many_buffers_names_few_blobs(monkeypatch):
     blobs, value = Blobs(), [*numbers(21).values(), matrix(5)]
     kept = stored.keep(value, blobs.put)
     assert len(kept.blobs) <= 8
-    assert all(map(same, stored.read(kept, blobs.get), value))
+    assert all(map(same, stored.read(kept, blobs.get), value, strict=False))
 
 
 @pytest.mark.parametrize("place", [0, 1, -1])

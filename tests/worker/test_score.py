@@ -157,7 +157,7 @@ def test_a_metric_gets_the_kind_of_container_that_was_given() -> None:
     frame = pd.DataFrame({"y": [1, 2, 3], "price": [1, 1, 4]}, index=[7, 5, 6])
     assert not hx.score(lambda rows, p: ((rows.y - p) * rows.price).sum(), frame, frame.y + 1, best="min").why
     sentences = [["B", "O"], ["O"], []]
-    assert not hx.score(lambda y, p: sum(map(list.__eq__, y, p)), sentences, sentences, best="max").why
+    assert not hx.score(lambda y, p: sum(map(list.__eq__, y, p, strict=False)), sentences, sentences, best="max").why
 
 
 def test_only_keywords_with_a_value_for_each_row_are_cut() -> None:

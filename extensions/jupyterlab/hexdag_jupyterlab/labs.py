@@ -58,7 +58,7 @@ def live_labs() -> list[LiveLab]:
             os.kill(lab.pid, 0)
         except ProcessLookupError:
             file.unlink(missing_ok=True)  # its process was killed
-        except (OSError, ValueError, TypeError):
+        except OSError, ValueError, TypeError:
             continue  # deleted meanwhile, or from another version
         else:
             found[lab.id] = lab

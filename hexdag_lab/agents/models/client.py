@@ -14,7 +14,7 @@ from contextlib import AsyncExitStack
 from functools import lru_cache, partial
 from hashlib import sha256
 from json import dumps, loads
-from typing import Any, TypeVar
+from typing import Any
 
 from pydantic import TypeAdapter
 from pydantic_ai import Agent, ModelRetry, NativeOutput, RunContext, Tool, ToolDefinition, ToolOutput, UsageLimits
@@ -44,7 +44,6 @@ from .requests import LimitedModel, ModelAttempt, connected
 
 _log = logging.getLogger(__name__)
 
-T = TypeVar("T")
 TURNS = 100
 #: after these, no other endpoint is tried
 FINAL = frozenset({CallOutcome.OVER_LIMIT, CallOutcome.NOT_RECORDED})
@@ -137,7 +136,7 @@ async def converse(
     return ConversationEnd("stopped" if stop() else "out of turns", turns)
 
 
-async def first_answer(mind: Mind, question: ModelQuestion, request: Callable[[ModelAttempt], Awaitable[T]]) -> T:
+async def first_answer[T](mind: Mind, question: ModelQuestion, request: Callable[[ModelAttempt], Awaitable[T]]) -> T:
     """The answer of the first endpoint that has one."""
     deadline, failures = time.monotonic() + mind.seconds, list[NoAnswer]()
     for number, endpoint in enumerate(mind.endpoints):

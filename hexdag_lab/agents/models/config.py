@@ -117,7 +117,7 @@ class Endpoint:
         if self.price is not None:
             try:
                 price_in, price_out = self.price
-            except (TypeError, ValueError):
+            except TypeError, ValueError:
                 raise SchemaError(f"price must be (in, out) for a million tokens, not {self.price!r}") from None
             object.__setattr__(self, "price", (exact(price_in, "price"), exact(price_out, "price")))
 

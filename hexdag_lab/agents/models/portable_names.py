@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from dataclasses import replace
 from hashlib import sha256
-from typing import Any, TypeVar
+from typing import Any
 
 from pydantic_ai import ToolDefinition
 from pydantic_ai.messages import ModelMessage, ModelRequest, ModelResponse
@@ -17,7 +17,6 @@ from pydantic_ai.models import ModelRequestParameters
 
 MAX_NAME = 64  #: characters, as in openai.types.shared_params.FunctionDefinition
 _FORBIDDEN = re.compile(r"[^a-zA-Z0-9_-]")
-Message = TypeVar("Message", ModelRequest, ModelResponse)
 
 
 def portable_names(parameters: ModelRequestParameters) -> dict[str, str]:
@@ -60,7 +59,7 @@ def renamed_messages(messages: list[ModelMessage], new_names: dict[str, str]) ->
     return [renamed_calls(message, new_names) for message in messages]  # type: ignore[type-var]  # each keeps its kind
 
 
-def renamed_calls(message: Message, new_names: dict[str, str]) -> Message:
+def renamed_calls[Message: (ModelRequest, ModelResponse)](message: Message, new_names: dict[str, str]) -> Message:
     """Return a message whose calls and results have the new names of their tools."""
     parts: list[Any] = list(message.parts)
     for place, part in enumerate(parts):

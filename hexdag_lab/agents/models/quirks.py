@@ -171,7 +171,7 @@ def with_answer_as_call(response: ModelResponse, parameters: ModelRequestParamet
         text = fenced[1]
     try:
         answer = json.loads(text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return response
     if not isinstance(answer, dict):
         return response

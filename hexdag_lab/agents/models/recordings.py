@@ -205,7 +205,7 @@ def _has_key(answer: bytes) -> bool:
     try:
         parts = [part for message in json.loads(answer) for part in message["parts"]]
         words = [str(part.get("content") or part.get("args") or "") for part in parts]
-    except (ValueError, LookupError, TypeError, AttributeError):  # it is no response of pydantic-ai
+    except ValueError, LookupError, TypeError, AttributeError:  # it is no response of pydantic-ai
         words = [answer.decode()]
     return any(masked_words(text) != text for text in words)
 

@@ -177,7 +177,7 @@ def _model(endpoint: Endpoint, mind: Mind) -> tuple[Model, AsyncOpenAI | None]:
         return OpenAIChatModel(endpoint.name, provider=OpenAIProvider(openai_client=client), profile=profile), client
     try:
         model = _known_model(endpoint)
-    except (ImportError, errors.UserError):  # this process lacks what the one that made the agent had
+    except ImportError, errors.UserError:  # this process lacks what the one that made the agent had
         try:
             check_provider(endpoint)
         except (MissingExtra, SchemaError) as error:

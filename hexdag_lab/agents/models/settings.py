@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from difflib import get_close_matches
 from functools import wraps
 from importlib.util import find_spec
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from typing import TYPE_CHECKING, Any, cast
 
 from hexdag_lab.core.base.errors import SchemaError
 
@@ -46,10 +46,9 @@ _SDK_OPTIONS = _OWN_OPTIONS | {
     "reasoning_effort": "use settings={'thinking': 'low'}",
     "thinking": "use settings={'thinking': 'low'}",
 }
-_AgentClass = TypeVar("_AgentClass", bound=type[Any])
 
 
-def with_advice_on_options(agent_class: _AgentClass) -> _AgentClass:
+def with_advice_on_options[AgentClass: type[Any]](agent_class: AgentClass) -> AgentClass:
     """Let a dataclass answer an option of the SDKs with the name of its own."""
 
     # A wrapper around `__init__` would move the line that its warnings point to.

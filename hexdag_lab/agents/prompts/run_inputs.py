@@ -63,7 +63,7 @@ class DescribedInputs(Mapping[str, RunInput]):
             if key not in _descriptions:
                 try:
                     value = self._read(name)
-                except (HexdagError, OSError):  # not remembered, since the store may be back soon
+                except HexdagError, OSError:  # not remembered, since the store may be back soon
                     return RunInput(withheld="cannot be read here")
                 if len(_descriptions) >= MAX_REMEMBERED:
                     del _descriptions[next(iter(_descriptions))]

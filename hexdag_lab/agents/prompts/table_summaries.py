@@ -123,7 +123,7 @@ class _PandasTable:
         try:
             thinned = self._thin_out(values) if _is_worth_thinning(values.array) else values
             counts = thinned.value_counts(sort=False)
-        except (TypeError, NotImplementedError):  # such as the lists of Arrow
+        except TypeError, NotImplementedError:  # such as the lists of Arrow
             return _sample_counts(values.array)
         numbers = counts.to_numpy("int64")
         distinct = int((numbers > 0).sum())  # a category may be unused

@@ -17,7 +17,7 @@ from functools import cache, partial
 from math import isfinite
 from operator import attrgetter
 from reprlib import recursive_repr
-from typing import Any, NamedTuple, TypeVar, dataclass_transform
+from typing import Any, NamedTuple, dataclass_transform
 
 from .canon import check_depth, plain
 from .errors import HexdagError, SchemaError
@@ -25,7 +25,6 @@ from .frozen import FrozenDict
 from .lazy_modules import load_module
 from .typed import KINDS, OBJECT, Typed
 
-T = TypeVar("T")
 Encoder = Callable[[Any], Any]
 
 STORED_AS = "stored_as"
@@ -51,7 +50,7 @@ _MODULES: dict[str, str] = {}
 
 
 @dataclass_transform(frozen_default=True, kw_only_default=False, field_specifiers=(field,))
-def record(cls: type[T]) -> type[T]:
+def record[T](cls: type[T]) -> type[T]:
     """Make a class a frozen, slotted dataclass that `encode` and `decode` know by its name.
 
     A field that was renamed keeps its key in stores and signatures: `field(metadata={STORED_AS: "old name"})`."""
@@ -95,7 +94,7 @@ def record(cls: type[T]) -> type[T]:
     return made
 
 
-def _with_methods(made: type[T], own: Mapping[str, Any]) -> type[T]:
+def _with_methods[T](made: type[T], own: Mapping[str, Any]) -> type[T]:
     """Add the methods that `dataclass` would compile for each class: with 150 records, that is a sixth of the time that
     a command of this package needs to start. Methods of a class's own stay."""
     compared = tuple(f.name for f in fields(made) if f.compare)  # type: ignore[arg-type]  # mypy does not see that it is a dataclass
@@ -173,7 +172,7 @@ def is_known(kind: type) -> bool:
     return kind in _ENCODERS
 
 
-def enum(cls: type[T]) -> type[T]:
+def enum[T](cls: type[T]) -> type[T]:
     """Teach the codec an enumeration."""
     register(cls, cls.__name__, lambda value: {"v": value.value}, lambda data: cls(data["v"]))  # type: ignore[call-arg]  # an enumeration, called with its value
     return cls

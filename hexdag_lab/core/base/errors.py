@@ -32,7 +32,7 @@ The core never raises `Refused`. It returns one as a value (see `core.machine`),
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from .safe_text import safe, safe_line
 from .secrets import masked_text
@@ -57,10 +57,7 @@ class HexdagError(Exception):
         return masked_text(safe(super().__str__()))  # a message may quote a node, an agent or the user's code
 
 
-E = TypeVar("E", bound=HexdagError)
-
-
-def error_with_fix(kind: type[E], message: str, *, rule: str, fix: str) -> E:
+def error_with_fix[E: HexdagError](kind: type[E], message: str, *, rule: str, fix: str) -> E:
     """Return an error that is no refusal, but keeps its rule and its fix apart as one does."""
     error = kind(f"{message}; {fix}")
     error._parts = ErrorParts(message, rule, fix)

@@ -14,12 +14,11 @@ from fractions import Fraction
 from functools import cache
 from operator import is_
 from types import NoneType, UnionType
-from typing import Any, Literal, TypeVar, Union, get_args, get_origin, get_type_hints
+from typing import Any, Literal, Union, get_args, get_origin, get_type_hints
 
 from .canon import SCALAR_BASES
 from .errors import SchemaError
 
-T = TypeVar("T")
 Converter = Callable[[Any], Any]
 """Returns the value, converted if necessary. Raises `_Mismatch`."""
 
@@ -39,7 +38,7 @@ class _Mismatch(Exception):
     """A value has the wrong type. The argument describes the right one."""
 
 
-def checked(value: T) -> T:
+def checked[T](value: T) -> T:
     """Return a record whose fields have their declared types.
 
     NumPy scalars and subclasses become builtin values, lists become tuples, and words become enum members. A record
@@ -64,7 +63,7 @@ def checked(value: T) -> T:
     return converted
 
 
-def checked_as(kind: type[T], value: Any, what: str) -> T:
+def checked_as[T](kind: type[T], value: Any, what: str) -> T:
     """Return an argument as a value of type `kind`, as `checked` does for a field. `what` names it in the error."""
     hint: type = kind
     found: T = _run(_check_for(hint), value, what)
@@ -240,7 +239,7 @@ def _tuple_of(checks: list[Converter], any_length: bool) -> Converter:
             items = [checks[0 if any_length else place](item) for place, item in enumerate(value)]
         except _Mismatch as mismatch:
             raise _Mismatch(f"a list in which each item is {mismatch}") from None
-        return value if type(value) is tuple and all(map(is_, items, value)) else tuple(items)
+        return value if type(value) is tuple and all(map(is_, items, value, strict=False)) else tuple(items)
 
     return check
 

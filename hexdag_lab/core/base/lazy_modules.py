@@ -17,9 +17,7 @@ from contextlib import AbstractContextManager, nullcontext
 from importlib import import_module
 from importlib.util import find_spec, resolve_name
 from types import ModuleType
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 _HOME = __name__.partition(".")[0] + "."
 _pending: list[str] = []  # the modules whose import was put off since the last `load_pending`
@@ -92,7 +90,7 @@ def load_on_use(package: str, **exports: str) -> None:
     namespace["__dir__"] = lambda: sorted({*namespace, *exports})
 
 
-def first_entry(tables: Iterable[Mapping[type, T]], kind: type) -> T:
+def first_entry[T](tables: Iterable[Mapping[type, T]], kind: type) -> T:
     """Return the entry for a class from the first table that has one. A generator does not build the later tables."""
     for table in tables:
         if kind in table:

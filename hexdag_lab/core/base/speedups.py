@@ -6,16 +6,12 @@ import gc
 from collections.abc import Callable
 from functools import wraps
 from operator import is_
-from typing import Any, ParamSpec, TypeVar, TypeVarTuple
+from typing import Any, TypeVarTuple
 
-P = ParamSpec("P")
-R = TypeVar("R")
-T = TypeVar("T")
 Ts = TypeVarTuple("Ts")
-Row = TypeVar("Row", bound=tuple[Any, ...])
 
 
-def wide(cls: type[Row]) -> type[Row]:
+def wide[Row: tuple[Any, ...]](cls: type[Row]) -> type[Row]:
     """Give a NamedTuple a `_replace` that only handles the changed fields.
 
     Python's own looks up every field in the changes, and with fifty fields takes four times as long."""
@@ -38,7 +34,7 @@ def wide(cls: type[Row]) -> type[Row]:
 # large graph takes longer than the functions that are cached here.
 
 
-def last_answer(fn: Callable[[T], R]) -> Callable[[T], R]:
+def last_answer[T, R](fn: Callable[[T], R]) -> Callable[[T], R]:
     """Cache the result for the last argument, which must be immutable. Arguments are compared with `is`."""
     last: list[tuple[T, R]] = []
 
@@ -54,13 +50,13 @@ def last_answer(fn: Callable[[T], R]) -> Callable[[T], R]:
     return ask
 
 
-def last_answer_to_all(fn: Callable[[*Ts], R]) -> Callable[[*Ts], R]:
+def last_answer_to_all[*Ts, R](fn: Callable[[*Ts], R]) -> Callable[[*Ts], R]:
     """Like `last_answer`, for several arguments."""
     last: list[tuple[tuple[*Ts], R]] = []
 
     def ask(*values: *Ts) -> R:
         for known, answer in last:
-            if all(map(is_, known, values)):
+            if all(map(is_, known, values, strict=False)):
                 return answer
         answer = fn(*values)
         last[:] = [(values, answer)]
@@ -76,7 +72,7 @@ def last_answer_to_all(fn: Callable[[*Ts], R]) -> Callable[[*Ts], R]:
 # cost is that cyclic garbage of other threads is freed a second later.
 
 
-def in_bulk(build: Callable[P, R]) -> Callable[P, R]:
+def in_bulk[**P, R](build: Callable[P, R]) -> Callable[P, R]:
     """Decorate a function to run with garbage collection paused. Afterwards it is enabled again if it was before."""
 
     @wraps(build)

@@ -14,7 +14,7 @@ from hashlib import sha256
 from inspect import Signature, isasyncgenfunction, isgeneratorfunction, signature
 from operator import attrgetter
 from types import FunctionType
-from typing import TYPE_CHECKING, Any, Generic, Literal, ParamSpec, TypeVar, cast, get_overloads, overload
+from typing import TYPE_CHECKING, Any, Literal, ParamSpec, TypeVar, cast, get_overloads, overload
 
 from hexdag_lab.core.base.canon import canonical, joined, order_of
 from hexdag_lab.core.base.encoding import composed
@@ -61,7 +61,6 @@ _NONE: FrozenDict[Any] = FrozenDict()
 
 P = ParamSpec("P")
 R = TypeVar("R")
-T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -428,7 +427,7 @@ class NodeSpec:
         return _rebuild_spec, (values,)
 
 
-class Node(Generic[P, R]):
+class Node[**P, R]:
     """A function decorated with `@node`. It can still be called like the function.
 
     Attributes:
@@ -559,7 +558,7 @@ def part_of(spec: NodeSpec) -> str:
     return str(spec.params.get("of", "")) if spec.code.module == part.__module__ else ""
 
 
-def _announced(made: T) -> T:
+def _announced[T](made: T) -> T:
     """Tell the runs that follow the notebook of a new node, which the caller's caller has asked for."""
     for follower in followers:
         follower.node_made(made, sys._getframe(2))
@@ -597,7 +596,7 @@ NodeRef = NodeLike | str
 
 
 @overload
-def node(fn: Callable[P, R], /) -> Node[P, R]: ...
+def node[**P, R](fn: Callable[P, R], /) -> Node[P, R]: ...
 @overload
 def node(
     *,

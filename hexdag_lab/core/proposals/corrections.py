@@ -33,7 +33,7 @@ def typed_value(call: ProposedCall, name: str, text: str) -> Any:
         return text
     try:
         value = json.loads(text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return text
     return text if takes_text and find_fault(schema, value) else value
 
@@ -54,7 +54,7 @@ def changed_arguments(call: ProposedCall, arguments: object) -> str:
 def _as_json(name: str, value: Any) -> Any:
     try:
         text = json.dumps(value, allow_nan=False, ensure_ascii=False, default=_as_plain)
-    except (TypeError, ValueError, AttributeError, RecursionError):
+    except TypeError, ValueError, AttributeError, RecursionError:
         fix = "give a text, a finite number, a date, an enum or a model, or a list or dict of these"
         raise _refusal(f"{name} needs a value that JSON can hold, not {brief(value)}", fix) from None
     return json.loads(encodable(text))
@@ -79,7 +79,7 @@ def why_unfit(call: ProposedCall, arguments: str) -> Refused | None:
     try:
         values = json.loads(arguments, parse_constant=int)  # which refuses NaN
         return next(_refusals(call, values), None)
-    except (ValueError, RecursionError, AttributeError):
+    except ValueError, RecursionError, AttributeError:
         return _refusal("the new arguments are not a JSON object of plain values", f"write {EXAMPLE}")
 
 

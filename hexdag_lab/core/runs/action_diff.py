@@ -133,7 +133,7 @@ def is_same_but_for_prose(old: Any, new: Any) -> bool:
         names = _argument_names(old)
         return names == _argument_names(new) and all(is_same_but_for_prose(old[name], new[name]) for name in names)
     if isinstance(old, list | tuple) and isinstance(new, list | tuple):  # the journal turns lists into tuples
-        return len(old) == len(new) and all(map(is_same_but_for_prose, old, new))
+        return len(old) == len(new) and all(map(is_same_but_for_prose, old, new, strict=False))
     if isinstance(old, str) and isinstance(new, str) and old != new:
         facts = _facts_in(old)
         return facts is not None and facts == _facts_in(new) and not _has_other_currency(old, new)

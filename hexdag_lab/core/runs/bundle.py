@@ -8,7 +8,7 @@ transport: each node still has its own attempt, events and result.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 SHORT = 0.005  #: seconds; nodes with a mean below it share a task
 FIRST = 4  #: nodes of a kind that run alone before others of it are bundled
@@ -17,8 +17,6 @@ EACH = 0.0003  #: approximate overhead of a node in seconds; it also limits bund
 MOST = 256  #: nodes in one bundle
 MEMORY = 64  #: measurements in a moving mean, so that a change of the duration shows up
 SMALL = 4096  #: bytes; kinds with larger results are not bundled, because a bundle returns all results at its end
-
-T = TypeVar("T")
 
 
 class KindMeasure(NamedTuple):
@@ -40,7 +38,7 @@ class KindMeasure(NamedTuple):
         return self.known >= FIRST and self.mean < SHORT and self.largest <= SMALL
 
 
-def bundled(items: Sequence[T], known: Callable[[T], KindMeasure | None], slots: int) -> list[tuple[T, ...]]:
+def bundled[T](items: Sequence[T], known: Callable[[T], KindMeasure | None], slots: int) -> list[tuple[T, ...]]:
     """Group ready nodes into tasks, in order. `known` returns None for a node that must run alone.
 
     Short nodes are spread evenly over the slots, in bundles of at most `LENGTH`. A bundle never has more nodes of a

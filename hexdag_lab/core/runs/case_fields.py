@@ -25,7 +25,7 @@ def field_digests(record: Mapping[Any, Any], identify: Callable[[Any], str] = re
 def _digest(field: Any, identify: Callable[[Any], str]) -> str:
     try:
         text = json.dumps(field, sort_keys=True)
-    except (TypeError, ValueError, RecursionError):
+    except TypeError, ValueError, RecursionError:
         text = identify(field)
     return sha256(text.encode(errors="replace")).hexdigest()[:DIGEST_LENGTH]
 
@@ -41,7 +41,7 @@ def digests_of(case: CaseRecord | NewCase) -> FieldDigests:
         return case.field_digests
     try:
         record = json.loads(case.value.inline or b"")
-    except (ValueError, RecursionError):  # it comes from another process
+    except ValueError, RecursionError:  # it comes from another process
         return ()
     return field_digests(record) if isinstance(record, dict) else ()
 

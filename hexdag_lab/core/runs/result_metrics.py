@@ -95,7 +95,7 @@ def journaled_direction(rec: NodeRecord, metric: str) -> Direction | None:
 def _direction_in(text: bytes, metric: str) -> Direction | None:
     try:
         direction = json.loads(text)["directions"][metric]
-    except (ValueError, TypeError, LookupError, RecursionError):  # a worker can report anything
+    except ValueError, TypeError, LookupError, RecursionError:  # a worker can report anything
         return None
     if direction not in get_args(Direction):
         return None
@@ -115,7 +115,7 @@ def _metric_in(text: bytes, metric: str, is_preview: bool) -> float | None:
     try:
         data = json.loads(text)
         return float((data["metrics"] if is_preview else metrics_of(data))[metric])
-    except (ValueError, TypeError, LookupError, OverflowError, RecursionError):  # a worker can report anything
+    except ValueError, TypeError, LookupError, OverflowError, RecursionError:  # a worker can report anything
         return None
 
 
@@ -125,6 +125,6 @@ def is_hidden(rec: NodeRecord) -> bool:
         return False
     try:
         shown = json.loads(rec.preview.inline)
-    except (ValueError, RecursionError):  # a worker can report anything
+    except ValueError, RecursionError:  # a worker can report anything
         return False
     return isinstance(shown, dict) and shown.get("kind") == "none" and not shown.get("text")

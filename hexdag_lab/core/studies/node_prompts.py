@@ -68,7 +68,7 @@ def replace_strings(code: str, texts: NewTexts) -> str:
 def _literals(code: str) -> list[StringLiteral]:
     try:
         return literals_in(_PYTHON, code)
-    except (SyntaxError, ValueError):
+    except SyntaxError, ValueError:
         return []
 
 
@@ -116,7 +116,7 @@ def has_only_new_prompts(old: NodeSpec | None, new: NodeSpec) -> bool:
         return False
     try:
         return _without_strings(old) == _without_strings(new)
-    except (SyntaxError, ValueError):
+    except SyntaxError, ValueError:
         return False
 
 

@@ -67,7 +67,7 @@ def _claims_in(text: str) -> Claims:
     """Cached, because each text is read several times in a row."""
     try:
         found = json.loads(text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return {}
     return MappingProxyType(found) if isinstance(found, dict) else {}
 
@@ -89,7 +89,7 @@ def _is_plain(key: str, value: Any) -> bool:
 def canonical_text(claims: Claims) -> str:
     """Claims as JSON in the canonical form of RFC 8785. Raises `SchemaError` if they have none."""
     try:
-        if all(map(_is_plain, claims, claims.values())):
+        if all(map(_is_plain, claims, claims.values(), strict=False)):
             text = _PLAIN.encode(dict(claims))
             text.encode()  # raises for half of a surrogate pair
             return text
@@ -103,5 +103,5 @@ def is_canonical(text: str) -> bool:
     try:
         found = json.loads(text)
         return isinstance(found, dict) and rfc8785.dumps(found).decode() == text
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return False

@@ -105,7 +105,7 @@ def _votes_by(vote: Callable[..., Any] | None) -> str:
         definition = vote if inspect.isroutine(vote) else type(vote)
         try:
             basis = inspect.getsource(definition)
-        except (OSError, TypeError, SyntaxError, TokenError):  # it has no file, or that was edited since
+        except OSError, TypeError, SyntaxError, TokenError:  # it has no file, or that was edited since
             basis = getattr(definition, "__qualname__", "")
     return hash_of(basis)[:8].hex()
 

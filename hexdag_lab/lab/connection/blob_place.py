@@ -240,7 +240,7 @@ class BlobPlace:
             return await self._recorded()
         except StoreAway:
             raise
-        except (NotAllowed, StoreUnavailable):
+        except NotAllowed, StoreUnavailable:
             return None
 
     async def _nearby(self) -> FileBlobs | None:

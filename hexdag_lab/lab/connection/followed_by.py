@@ -23,7 +23,7 @@ class Follower(NamedTuple):
         """Read a record. Earlier releases wrote only a name, which gives None."""
         try:
             return cls(**json.loads(data))
-        except (ValueError, TypeError):
+        except ValueError, TypeError:
             return None
 
     @property

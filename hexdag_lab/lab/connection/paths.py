@@ -57,7 +57,7 @@ def login() -> str:
         return hub
     try:
         return getpass.getuser()
-    except (KeyError, OSError):
+    except KeyError, OSError:
         return "owner"
 
 

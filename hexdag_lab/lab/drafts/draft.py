@@ -15,7 +15,7 @@ from dataclasses import replace
 from os import PathLike
 from pathlib import Path
 from threading import RLock
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from hexdag_lab.agents import Agent, name_of
 from hexdag_lab.core.base import screens
@@ -40,7 +40,6 @@ from hexdag_lab.lab.run import Run
 from .draft_link import DraftLink, taken_in, written
 
 _log = logging.getLogger(__name__)
-T = TypeVar("T")
 
 
 class Edit(NamedTuple):
@@ -461,7 +460,7 @@ class SharedDraft:
         return screens.bundle(self, repr(self))
 
 
-def _given(value: T, kind: Any, what: str) -> T:
+def _given[T](value: T, kind: Any, what: str) -> T:
     """Return `value` if it is an instance of `kind`; otherwise raise `TypeError`."""
     if not isinstance(value, kind):
         raise TypeError(f"expected {what}, not {value!r}")

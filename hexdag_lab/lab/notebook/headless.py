@@ -62,7 +62,7 @@ def _command() -> tuple[list[str], list[str]]:
     try:
         program = psutil.Process(int(os.environ.get("JPY_PARENT_PID") or os.getppid()))
         return program.cmdline(), [program.cwd(), *filter(None, [program.environ().get("PWD")])]  # papermill --cwd
-    except (psutil.Error, ValueError):
+    except psutil.Error, ValueError:
         return [], []
 
 

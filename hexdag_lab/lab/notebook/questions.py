@@ -211,7 +211,7 @@ def watch_cells(shell: InteractiveShell) -> None:
     questions = questions_in(shell)
 
     def cell_begins(info: ExecutionInfo) -> None:
-        request = getattr(shell, "parent_header", None) or {}  # IPython 7 does not pass the id on
+        request = getattr(shell, "parent_header", None) or {}  # not every kernel passes the id on
         cell_id = getattr(info, "cell_id", None) or request.get("metadata", {}).get("cellId")
         questions.cell_begins(cell_id, deleted_cells(shell))
 

@@ -53,6 +53,6 @@ def _written_by(text: str) -> set[str]:
     """Return the names that a cell binds or changes in place. A new object can have the id of the one it replaces."""
     try:
         _, tree = translate_cell(text)
-    except (SyntaxError, ValueError):  # the cell has not run
+    except SyntaxError, ValueError:  # the cell has not run
         return set()
     return {name for statement in tree.body for name in changed_by(statement) | bound_by(statement)}

@@ -50,7 +50,7 @@ def document_of(name: str, data: bytes) -> Document:
     try:
         encoding, _ = tokenize.detect_encoding(io.BytesIO(data).readline)
         text = data.decode(encoding)
-    except (SyntaxError, UnicodeError):
+    except SyntaxError, UnicodeError:
         what = f"{name} is neither UTF-8 nor in an encoding that it declares"
         raise _unreadable(what, "save it as UTF-8, or begin it with a line such as # coding: latin-1") from None
     return Document(name, data, encoding, (SourceCell(name, 0, text),))

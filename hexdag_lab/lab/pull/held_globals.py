@@ -64,6 +64,6 @@ def _held_texts(revision: NodeRevision, name: str) -> set[str]:
 def _as_number(text: str) -> str:
     try:
         value = ast.literal_eval(text)
-    except (SyntaxError, ValueError):
+    except SyntaxError, ValueError:
         return ""
     return repr(value) if type(value) in (bool, int, float) else ""

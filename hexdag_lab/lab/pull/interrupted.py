@@ -103,7 +103,7 @@ def _recover(record: Path, data: bytes) -> list[str]:
         fields = json.loads(data)
         written = [_Written(folder / name, old, new) for name, old, new in fields["files"]]
         copies = [folder / other / record.name for other in fields["copies"]]
-    except (ValueError, LookupError, TypeError):  # it was killed before it had touched a file
+    except ValueError, LookupError, TypeError:  # it was killed before it had touched a file
         record.unlink()
         return []
     if all(_digest_of(entry.file) == entry.new for entry in written):

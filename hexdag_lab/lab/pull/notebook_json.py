@@ -112,5 +112,5 @@ def cells_of(notebook: Path) -> list[dict[str, Any]]:
     """Return the cells of a notebook's file; none if it is missing or is not a notebook."""
     try:
         return [cell for cell in json.loads(notebook.read_bytes())["cells"] if isinstance(cell, dict)]
-    except (OSError, ValueError, LookupError, TypeError):
+    except OSError, ValueError, LookupError, TypeError:
         return []

@@ -89,7 +89,7 @@ class KnownRecords:
         try:
             kept = whole_row(row, self.read).value
             return None if kept is None else self.read(kept)
-        except (HexdagError, OSError):  # its class may be gone, which must not keep new cases out
+        except HexdagError, OSError:  # its class may be gone, which must not keep new cases out
             return None
 
 

@@ -210,7 +210,9 @@ class TracedRows:
 
         def agreement(pair: tuple[RowColumn, RowColumn]) -> tuple[float, float]:
             answers, labels = ([text.strip().casefold() for text in self._texts(column)] for column in pair)
-            matches = (np.array([*map(test, answers, labels)]) & [*map(bool, labels)] for test in (eq, contains))
+            matches = (
+                np.array([*map(test, answers, labels, strict=False)]) & [*map(bool, labels)] for test in (eq, contains)
+            )
             exact, loose = ((match & is_right).sum() / max(1, (match | is_right).sum()) for match in matches)
             return max(exact, loose), exact
 

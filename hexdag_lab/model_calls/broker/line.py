@@ -37,7 +37,7 @@ class BrokerLine:
     def receive_head(self) -> Json:
         try:
             return as_object(json.loads(self.receive()))
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             raise ConnectionError("the head of a call is not JSON") from None
 
     def _receive_exactly(self, size: int) -> bytes:

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections import deque
 from dataclasses import dataclass, replace
 from math import inf
-from typing import Generic, TypeVar
 
 from hexdag_lab.core.runs.pacing import NO_SLOT, PaceTarget, RateRefusal, SendSlots, SlotRequest
 
@@ -46,10 +45,7 @@ class QueuedCall:
     tried_at: float = inf
 
 
-Call = TypeVar("Call", bound=QueuedCall)
-
-
-class SendQueue(Generic[Call]):
+class SendQueue[Call: QueuedCall]:
     """Call `take_due` and `request` at `next_time`, and after each change. `follow` comes after each request."""
 
     def __init__(self, target: PaceTarget) -> None:

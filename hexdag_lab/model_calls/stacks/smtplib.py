@@ -27,7 +27,7 @@ def _address_of(server: Any) -> str:
     """The server's host and port, by its socket: smtplib keeps no port, and a host only if its constructor got one."""
     try:
         peer, port = server.sock.getpeername()[:2]
-    except (AttributeError, OSError, ValueError):  # it is closed, or its socket is a file
+    except AttributeError, OSError, ValueError:  # it is closed, or its socket is a file
         return "localhost"
     host = server._host.removesuffix(f":{port}")
     return authority_of(host or peer, port)

@@ -21,7 +21,7 @@ from dataclasses import replace
 from fractions import Fraction
 from functools import partial
 from math import inf
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from hexdag_lab.blobs import WriteGate
 from hexdag_lab.core.base.errors import HexdagError, InvalidAnswer, Refused, StoreUnavailable
@@ -66,7 +66,6 @@ from .places import Places
 from .refused_calls import RefusedCalls
 from .stored_catalog import with_reloads
 
-T = TypeVar("T")
 VOTE_SECONDS = HOOK_SECONDS = ANSWER_SECONDS
 POLL_INTERVAL = 0.5  #: seconds between two checks whether another desk is alive, or a store answers again
 MAX_FULL_ANSWERS = 3  #: calls of a model that keeps filling its form, unless it has more results to answer
@@ -762,7 +761,7 @@ def _wanted(function: Callable[..., Any], question: question_view.QuestionView, 
     return [context] if named[:1] == ["context"] else [question, context][: len(named)]
 
 
-async def _once_there(ask: Callable[[], Awaitable[T]]) -> T:
+async def _once_there[T](ask: Callable[[], Awaitable[T]]) -> T:
     """The answer to a question that can be asked again, as soon as the store is reachable."""
     while True:
         with suppress(StoreAway):

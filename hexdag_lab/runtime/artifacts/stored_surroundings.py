@@ -63,7 +63,7 @@ async def holder_of(store: Store, run: str, hmac_key: HmacKey) -> tuple[Holder |
         return None, value.rev
     try:
         holder = Holder(*load_stored(zlib.decompress(data)))  # only the lab's key can have written it
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return None, value.rev
     return holder._replace(surroundings=with_all_fields(holder.surroundings)), value.rev
 
@@ -78,7 +78,7 @@ async def notices_for(store: Store, run: str, process: str) -> list[RunNotice]:
     value = await store.get(store_schema.notices(run))
     try:
         return [] if value is None else [RunNotice(*row[:2]) for row in json.loads(value.data).get(process, ())]
-    except (ValueError, TypeError, AttributeError):  # nothing depends on them
+    except ValueError, TypeError, AttributeError:  # nothing depends on them
         return []
 
 

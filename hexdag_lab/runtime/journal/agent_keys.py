@@ -60,7 +60,7 @@ def good(proof: Proof) -> bool:
     try:
         key, signature = bytes.fromhex(proof.key), bytes.fromhex(proof.signature)
         Ed25519PublicKey.from_public_bytes(key).verify(signature, proof.text.encode())
-    except (InvalidSignature, ValueError, TypeError, AttributeError):
+    except InvalidSignature, ValueError, TypeError, AttributeError:
         return False
     return (key.hex(), signature.hex()) == (proof.key, proof.signature)  # accept only the canonical spelling
 

@@ -87,7 +87,7 @@ def time_of(row: bytes) -> float:
     """When a row was journaled, in unix seconds; 0 if it is damaged."""
     try:
         return float(json.loads(row)["at"])
-    except (ValueError, LookupError, TypeError, RecursionError):
+    except ValueError, LookupError, TypeError, RecursionError:
         return 0.0
 
 

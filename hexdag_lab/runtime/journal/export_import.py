@@ -124,7 +124,7 @@ async def exported(
 def _is_dry_run(summary: bytes) -> bool:
     try:
         return bool(json.loads(summary).get("dry_run"))
-    except (ValueError, AttributeError):  # a damaged run can still be moved, and its audit says what is wrong
+    except ValueError, AttributeError:  # a damaged run can still be moved, and its audit says what is wrong
         return False
 
 

@@ -50,7 +50,7 @@ async def audit_history(
     head = None
     try:
         head = hash_chain.unpacked_head(json.loads(data).get("head"))
-    except (ValueError, AttributeError, RecursionError):
+    except ValueError, AttributeError, RecursionError:
         problems.append("the signed head of the history is missing, forged or damaged")
     if head is not None and _end_of(head) != ends[-1]:
         problems.append("the rows of the history do not give its signed head: one was changed, added or removed")

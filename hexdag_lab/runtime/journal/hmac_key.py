@@ -67,7 +67,7 @@ class HmacKey:
         """The inverse of `encrypt`; None if the data is damaged, or another key has encrypted it."""
         try:
             return self._cipher(what).decrypt(data[:NONCE_BYTES], data[NONCE_BYTES:], about)
-        except (InvalidTag, ValueError):
+        except InvalidTag, ValueError:
             return None
 
     def _cipher(self, what: str) -> AESGCM:

@@ -138,7 +138,7 @@ class Journal:
         self._cached.move_to_end(segment.blob)
         return self._cached[segment.blob]
 
-    async def follow(self, run: str, after: int) -> AsyncGenerator[Row, None]:
+    async def follow(self, run: str, after: int) -> AsyncGenerator[Row]:
         """The rows of a run's journal with seq > after, endlessly, even if some are archived meanwhile."""
         while True:
             async with aclosing(self._store.watch(store_schema.journal(run), after)) as news:

@@ -56,7 +56,7 @@ def missing_blobs(rows: Iterable[Row], blobs: Blobs, *, verify: bool = False) ->
             try:
                 for sha256, what in _references(json.loads(row.data), ""):
                     found.setdefault(sha256, Reference(sha256, what, row.seq))
-            except (ValueError, TypeError, RecursionError):
+            except ValueError, TypeError, RecursionError:
                 continue  # the audit reports damaged rows
     exists = partial(_is_whole, blobs) if verify else blobs.has
     return [reference for reference in found.values() if not exists(reference.sha256)]
@@ -110,7 +110,7 @@ def values_in(row: bytes) -> list[str]:
     try:
         found = _references(json.loads(row), "") if b'"blob"' in row else ()
         names = [sha256 for sha256, what in found if what.startswith(_VALUE)]
-    except (ValueError, TypeError, RecursionError):
+    except ValueError, TypeError, RecursionError:
         return []
     if copy := poll_copy_in(row):
         names.append(copy)

@@ -312,7 +312,7 @@ def address_of(data: bytes) -> tuple[str, str]:
     try:
         inner = json.loads(json.loads(data)["body"])
         return str(inner["id"]) if _ID.fullmatch(str(inner["id"])) else "", str(inner["run"])
-    except (ValueError, LookupError, TypeError, RecursionError):
+    except ValueError, LookupError, TypeError, RecursionError:
         return "", ""
 
 

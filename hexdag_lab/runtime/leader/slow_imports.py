@@ -30,7 +30,7 @@ def _has_schema(state: RunState, request: str) -> bool:
         return False
     try:
         return any(map(needs_jsonschema, editable_arguments(proposal.call).values()))
-    except (ValueError, TypeError, AttributeError):  # nothing that a node sends may stop the controller
+    except ValueError, TypeError, AttributeError:  # nothing that a node sends may stop the controller
         return False
 
 

@@ -60,12 +60,12 @@ class StoreRetry:
             try:
                 await answered(self._store.get(store_schema.REGIONS), LOOK_AGAIN)  # any key does
                 found = True
-            except (StoreUnavailable, TimeoutError):
+            except StoreUnavailable, TimeoutError:
                 pass
         self._looking = None
 
 
-async def answered(question: Awaitable[T], timeout: float | None) -> T:
+async def answered[T](question: Awaitable[T], timeout: float | None) -> T:
     """The answer. Raises TimeoutError if there is none within `timeout` seconds.
 
     The time is waited in parts. If this process was suspended, only one part has passed, because no answer could

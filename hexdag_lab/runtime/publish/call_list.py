@@ -208,7 +208,7 @@ def caller_of(source: CallSource) -> str:
 def _parse(arguments: str) -> Any:
     try:
         return json.loads(arguments or "{}")
-    except (ValueError, RecursionError):  # a model may write anything
+    except ValueError, RecursionError:  # a model may write anything
         return arguments
 
 

@@ -222,7 +222,7 @@ def _is_equal(one: Any, two: Any) -> bool:
     if old is not None and new is not None:
         return is_same_class and old.keys() == new.keys() and all(_is_equal(old[name], new[name]) for name in old)
     if isinstance(one, list | tuple) and isinstance(two, list | tuple):
-        return len(one) == len(two) and all(map(_is_equal, one, two))
+        return len(one) == len(two) and all(map(_is_equal, one, two, strict=False))
     if is_same_class and hasattr(one, "equals"):  # tables
         return bool(one.equals(two))
     if hasattr(one, "tolist") or hasattr(two, "tolist"):  # arrays

@@ -135,7 +135,7 @@ class MapValues:
             return None
         try:
             return source_of(self._read_batch(self._rec.result), f"the result of {self._node}")
-        except (HexdagError, OSError):
+        except HexdagError, OSError:
             if self._rec.items.total is None:
                 raise
             return None

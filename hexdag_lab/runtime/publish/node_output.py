@@ -216,5 +216,5 @@ async def kept_log(store: Store, run: str) -> Log:
     value = await store.get(store_schema.log(run))
     try:
         return Log() if value is None else Log.unpack(value.data)
-    except (ValueError, TypeError, zlib.error):  # nothing depends on it
+    except ValueError, TypeError, zlib.error:  # nothing depends on it
         return Log()

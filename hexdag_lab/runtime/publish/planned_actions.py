@@ -35,7 +35,7 @@ def _steps_of(view: RunView, reader: StepReader, node: str) -> Iterator[Recorded
     actions = VersionActions(view, view.state.version, node)
     try:
         items = actions.items
-    except (HexdagError, OSError):
+    except HexdagError, OSError:
         if not (rec.set_by or actions.is_of_other_run):
             yield from reader.steps(node)
         return

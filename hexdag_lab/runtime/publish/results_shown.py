@@ -169,7 +169,7 @@ class Comparison(NamedTuple):
         :meta private:"""
         if all(self.dry_runs):
             return f"dry run: {' -> '.join(self.names)}"
-        return " -> ".join(map(marked, self.names, self.dry_runs))
+        return " -> ".join(map(marked, self.names, self.dry_runs, strict=False))
 
     def changed_actions(self, node: NodeRef | None = None) -> Any:
         """Return a pandas DataFrame of the actions that differ between two versions or two runs.

@@ -80,7 +80,7 @@ class TrialReader:
                 changes.check_size()
                 if changes.earlier_outcomes:
                     return changes
-            except (HexdagError, OSError):  # it is raised again where the changes are read
+            except HexdagError, OSError:  # it is raised again where the changes are read
                 return changes
         return self._compare(node, self.state._replace(nodes=self.state.nodes.set(node, NodeRecord())), new)
 

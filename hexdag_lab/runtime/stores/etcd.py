@@ -130,7 +130,7 @@ class EtcdStore(ServerStore):
     def _json(self, response: Response) -> dict[str, Any]:
         try:
             return dict(response.json())
-        except (ValueError, TypeError):
+        except ValueError, TypeError:
             no_gateway = response.status == 404 and response.path.startswith("/v3/")
             advice = "start it with --enable-grpc-gateway" if no_gateway else "is it etcd 3.4 or later?"
             raise self._unavailable(f"answers {response.status} without JSON", advice) from None
@@ -260,7 +260,7 @@ class EtcdStore(ServerStore):
         await self._txn([], [{"request_delete_range": place} for place in places])
         self._heads.pop(stream, None)
 
-    async def _new_rows(self, stream: str, after: int) -> AsyncGenerator[list[Row], None]:
+    async def _new_rows(self, stream: str, after: int) -> AsyncGenerator[list[Row]]:
         """Yields the stored rows after `after`, then new ones from an etcd watch, until that is idle or breaks."""
         rows, revision = await self._rows_at(stream, after, BATCH)
         yield rows

@@ -92,7 +92,7 @@ class Members:
             raise Unclear(f"{host}: {type(error).__name__} {error}".strip()) from error
 
 
-async def _lines(response: aiohttp.ClientResponse) -> AsyncGenerator[bytes, None]:
+async def _lines(response: aiohttp.ClientResponse) -> AsyncGenerator[bytes]:
     """The lines of a response. Those of aiohttp have a limit, which a row of ours can exceed."""
     begun = b""
     async for part in response.content.iter_any():

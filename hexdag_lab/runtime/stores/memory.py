@@ -113,7 +113,7 @@ class MemoryStore:
         with self._lock:
             self._streams.pop(stream, None)
 
-    async def watch(self, stream: str, after: int = 0) -> AsyncGenerator[Row, None]:
+    async def watch(self, stream: str, after: int = 0) -> AsyncGenerator[Row]:
         """The rows after `after`, endlessly."""
         with self._wakeups.of(stream) as grown:
             while True:

@@ -240,7 +240,7 @@ class ServerStore(ABC):
         """Delete a whole stream."""
         await self._retrying(CALL_TIMEOUT, self._drop, stream)
 
-    async def watch(self, stream: str, after: int = 0) -> AsyncGenerator[Row, None]:
+    async def watch(self, stream: str, after: int = 0) -> AsyncGenerator[Row]:
         """The rows after `after`, endlessly."""
         failures = 0
         while True:
@@ -257,7 +257,7 @@ class ServerStore(ABC):
                     _log.warning("the store %s does not answer, retrying: %s", self.where, error)
                 await asyncio.sleep(POLL_INTERVAL)
 
-    async def _new_rows(self, stream: str, after: int) -> AsyncGenerator[list[Row], None]:
+    async def _new_rows(self, stream: str, after: int) -> AsyncGenerator[list[Row]]:
         """The rows after `after`, and what comes within about `WATCH_TIMEOUT` seconds. Then it is called again."""
         rows = await self._read(stream, after, BATCH)
         yield rows

@@ -165,7 +165,7 @@ class SqliteStore:
             await asyncio.sleep(IDLE_POLL)
         return False
 
-    async def watch(self, stream: str, after: int = 0) -> AsyncGenerator[Row, None]:
+    async def watch(self, stream: str, after: int = 0) -> AsyncGenerator[Row]:
         """The rows after `after`, endlessly."""
         with self._wakeups.of(stream) as grown:
             loop = asyncio.get_running_loop()

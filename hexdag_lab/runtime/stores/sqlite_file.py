@@ -165,7 +165,7 @@ class SqliteFile:
         with (
             suppress(sqlite3.Error),  # all commits are safe, and a later one tries again
             closing(
-                sqlite3.connect(f"{self.path.as_uri()}?mode=rw", LOCK_TIMEOUT, isolation_level=None, uri=True)
+                sqlite3.connect(f"{self.path.as_uri()}?mode=rw", timeout=LOCK_TIMEOUT, isolation_level=None, uri=True)
             ) as other,
             _transaction(other),
         ):

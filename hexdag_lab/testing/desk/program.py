@@ -38,7 +38,7 @@ LINES = (
 )
 
 DeskReport = CallIntent | CallReceipt | StepIntent | StepEnd | StepPlace
-DeskProgram = Generator[DeskReport | float, Any, None]
+DeskProgram = Generator[DeskReport | float, Any]
 """A number is the seconds that it works."""
 
 

@@ -50,7 +50,7 @@ def totals_by_node(state: RunState) -> dict[str, CallTotals]:
     if not ledger.totals.calls:
         return {}
     found = {
-        name: CallTotals._make(map(sub, account.totals, account.outside_pass))
+        name: CallTotals._make(map(sub, account.totals, account.outside_pass, strict=False))
         for name, account in ledger.accounts.items()
         if account.totals.calls > account.outside_pass.calls
     }

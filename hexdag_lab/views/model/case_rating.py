@@ -192,7 +192,7 @@ def _typed(name: str, text: str, like: Any) -> Any:
         return text or None
     try:
         value = json.loads(text.lower() if text in ("True", "False") else text, parse_constant=int)  # refuses NaN
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         value = text
     if like is None or type(value) is type(like) or (is_number(value) and is_number(like)):
         return value

@@ -159,7 +159,7 @@ class EarlierAnswer(TypedDict):
     """The answer that a note has put aside. Screens keep it until there is a new one."""
 
     headline: str  # "Earlier answer, from before the latest note."
-    finding: "NodeFinding"
+    finding: NodeFinding
 
 
 class NodeFinding(FindingLine):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from hexdag_lab.core.base.wording import counted
 from hexdag_lab.serialization.preview_tables import shortened
@@ -13,7 +13,6 @@ from hexdag_lab.serialization.preview_tables import shortened
 from .finding_data import ResultPart, ResultTable
 from .table_cells import is_label_name, is_same_number
 
-Key = TypeVar("Key")
 ColumnPair = tuple[int, int]  #: of a column, in the later table and in the earlier one
 
 _PERIOD = re.compile(r"(^|[ _])(quarter|month|week|weekday|day|hour)$", re.IGNORECASE)
@@ -135,7 +134,7 @@ def _marked_parts(later: Sequence[ResultPart], earlier: Sequence[ResultPart]) ->
     return parts, counts
 
 
-def _numbered(keys: Iterable[Key]) -> list[tuple[Key, int]]:
+def _numbered[Key](keys: Iterable[Key]) -> list[tuple[Key, int]]:
     """Tell equal keys apart by their count."""
     seen: Counter[Key] = Counter()
     numbered = []

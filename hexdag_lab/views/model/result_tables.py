@@ -166,7 +166,7 @@ def table_part(grid: Grid, name: str) -> ResultPart:
     cells = [list(column.cells) for column in read]
     if grid.is_pairs:
         keys = table_cells.format_column(cells[0], "")
-        texts = [keys, list(map(table_cells.format_single, cells[1], cells[0]))]
+        texts = [keys, list(map(table_cells.format_single, cells[1], cells[0], strict=False))]
     else:
         texts = [
             table_cells.format_column(cells[place], column.head or name, is_index=place < labels)
@@ -205,7 +205,7 @@ def csv_of(grid: Grid, most: int = MAX_SENT_FILE) -> str:
     exported = []
     for place, (head, cells) in enumerate(columns):
         names = columns[0].cells if grid.is_pairs and place else repeat(head)  # a key may name a secret
-        exported.append(map(table_cells.export_cell, cells, names))
+        exported.append(map(table_cells.export_cell, cells, names, strict=False))
     heads = [table_cells.export_cell(column.head, "") for column in columns]
     file = io.StringIO(newline="")
     rows = chain([heads] if any(heads) else [], zip(*exported, strict=True))

@@ -22,7 +22,7 @@ import shlex
 import sys
 import time
 from collections.abc import Coroutine, Iterator, Mapping
-from typing import Any, TypeVar
+from typing import Any
 
 from IPython.core.error import UsageError
 from IPython.core.magic import no_var_expand
@@ -53,8 +53,6 @@ from hexdag_lab.views.model.shown_diff import shown
 from hexdag_lab.views.render.pictures import listing
 
 from . import ask_magic
-
-T = TypeVar("T")
 
 CHANGE = "change"
 """In the cell of `%%propose`: an empty change of the run; afterwards, the one that the cell ends with."""
@@ -316,7 +314,7 @@ def _who_suggests(lab: Lab, wanted: str | None) -> LLMAgent:
     return able[wanted] if wanted is not None else next(iter(able.values()))
 
 
-def _done_beside(work: Coroutine[Any, Any, T]) -> T:
+def _done_beside[T](work: Coroutine[Any, Any, T]) -> T:
     """The result of a coroutine that runs beside the cell; if the cell is interrupted, it is cancelled."""
     beside = LoopThread("hexdag-suggests")
     beside.start()

@@ -289,7 +289,7 @@ class NodeDisplays:
 
                 css_class = f"hexdag-items-{secrets.token_hex(4)}"
                 self._tables[name] = ItemsWidget(run_following(self._graph), name, hides=css_class)
-            except (ImportError, HexdagError):  # there are no widgets, or the lab is gone
+            except ImportError, HexdagError:  # there are no widgets, or the lab is gone
                 return None
         return self._tables[name]
 
@@ -349,7 +349,7 @@ def _requests_widget(graph: LiveGraph, node: str) -> list[Bundle]:
         from .widget import RequestsWidget
 
         widget = RequestsWidget(run_following(graph), node)
-    except (ImportError, HexdagError):  # there are no widgets, or the lab is gone
+    except ImportError, HexdagError:  # there are no widgets, or the lab is gone
         return []
     return [_widget_bundle(widget, "Decide with lab.inbox()")]
 

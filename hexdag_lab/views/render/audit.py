@@ -51,7 +51,7 @@ def _votes(votes: Iterable[Any]) -> Text:
         via = f"via {clean(vote.via, WIDEST)}" if vote.via else ""
         rows.append((clean(vote.who, WIDEST), vote.said.replace("_", " "), _time(vote.at), via, vote.proof))
     widths = [max(map(cell_len, column)) for column in zip(*rows, strict=True)]
-    lines = ["  ".join(map(set_cell_size, row, widths)).rstrip() for row in rows]
+    lines = ["  ".join(map(set_cell_size, row, widths, strict=False)).rstrip() for row in rows]
     return Text("\n".join(f"  {line}" for line in lines))
 
 

@@ -9,14 +9,12 @@ import threading
 import weakref
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from hexdag_lab.views.model.messages import ToPage, ToServer
 
 from .updates import OpenScreen, PageClosed
 from .workbench import SendToPage
-
-Screen = TypeVar("Screen", bound=OpenScreen)
 
 
 class Visit(NamedTuple):
@@ -45,7 +43,7 @@ def has_ended(visit: Visit) -> bool:
     return visit.login in _ended_logins
 
 
-class SignedInScreen(Generic[Screen]):
+class SignedInScreen[Screen: OpenScreen]:
     """A screen that offers to sign out, and afterwards shows and does nothing."""
 
     def __init__(self, open_screen: Callable[[SendToPage], Screen], send: SendToPage, visit: Visit) -> None:

@@ -250,7 +250,7 @@ class _Reporter:
                 plugin=_Tasks(self.topic, self._begins, self._ended, self._changed, self._closes),
                 name=self._plugin,
             )
-        except (AttributeError, TypeError, RuntimeError):
+        except AttributeError, TypeError, RuntimeError:
             return False
         return True
 
@@ -440,6 +440,6 @@ def _blobs_at(url: str | None, *, is_labs_own: bool) -> FileBlobs | None:
         blobs = FileBlobs(url)
         # A worker that joins later gets tasks before the lab has probed it.
         is_elsewhere = not is_labs_own and blobs.folder is not None and not blobs.exists()
-    except (HexdagError, ValueError):  # for example, the package for this kind of URL is not installed
+    except HexdagError, ValueError:  # for example, the package for this kind of URL is not installed
         return None
     return None if is_elsewhere else blobs

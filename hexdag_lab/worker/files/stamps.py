@@ -47,7 +47,7 @@ def status(path: str) -> os.stat_result | None:
     """The `stat` of a path; None if it is absent or cannot be reached."""
     try:
         return os.stat(path)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
 
 

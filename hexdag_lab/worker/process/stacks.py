@@ -95,5 +95,5 @@ def starved(thread: threading.Thread) -> float:
     """Return the seconds for which a thread has waited for a processor. Only Linux counts them; elsewhere, 0."""
     try:
         return int(Path(f"/proc/self/task/{thread.native_id}/schedstat").read_bytes().split()[1]) / 1e9
-    except (OSError, ValueError, IndexError):
+    except OSError, ValueError, IndexError:
         return 0.0

@@ -97,7 +97,7 @@ class ThreadLimits:
             return []
         try:
             loaded = ThreadpoolController().lib_controllers
-        except (OSError, ValueError, Warning):  # the node can run without limits
+        except OSError, ValueError, Warning:  # the node can run without limits
             return []
         new = {found.filepath: _Library.of(found) for found in loaded if found.filepath not in self._libraries}
         self._libraries = self._libraries | new  # other threads may be reading the old one

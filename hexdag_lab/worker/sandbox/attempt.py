@@ -428,7 +428,7 @@ class ConfinedAttempt:
     def _display(self, data: Any) -> ValueRef | None:
         try:
             return self._stored("json", json.dumps(data, ensure_ascii=False, separators=(",", ":")).encode())
-        except (HexdagError, OSError):  # a result or an error is worth more than its display
+        except HexdagError, OSError:  # a result or an error is worth more than its display
             return None
 
     def _stored(self, codec: str, data: bytes | memoryview) -> ValueRef:

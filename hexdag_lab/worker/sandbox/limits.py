@@ -137,7 +137,7 @@ def _is_too_large(folder: Path, unnamed: int) -> bool:
                     if size > MOST_DISK or count > MOST_FILES:
                         return True
                     todo += [entry.path] if entry.is_dir(follow_symlinks=False) else []
-        except (FileNotFoundError, NotADirectoryError):  # it was removed meanwhile
+        except FileNotFoundError, NotADirectoryError:  # it was removed meanwhile
             continue
         except OSError:  # a folder that cannot be measured may hold anything
             return True

@@ -196,7 +196,7 @@ class RequestObserver:
             handler(_asker(caller), *arguments)
         except _NotAllowed:
             raise PermissionError(errno.EACCES, os.strerror(errno.EACCES), os.fspath(arguments[0])) from None
-        except (OSError, TypeError, ValueError):  # such as a descriptor in place of a path; the call itself will tell
+        except OSError, TypeError, ValueError:  # such as a descriptor in place of a path; the call itself will tell
             pass
         finally:
             self._busy.now = False

@@ -10,7 +10,7 @@ from contextvars import ContextVar
 from functools import cache, wraps
 from importlib import import_module
 from types import ModuleType
-from typing import Any, ParamSpec
+from typing import Any
 
 from hexdag_lab.serialization import plain
 from hexdag_lab.serialization.data_values import leaves_of
@@ -21,10 +21,8 @@ from hexdag_lab.worker.cell import recording
 
 from .scratch_results import to_plain
 
-P = ParamSpec("P")
 
-
-def plain_result(function: Callable[P, Any]) -> Callable[P, Any]:
+def plain_result[**P](function: Callable[P, Any]) -> Callable[P, Any]:
     """Make a function return plain data, as an agent's answer does. In a notebook, also show the charts that it draws.
 
     A named tuple, a dataclass or a result of SciPy becomes a dict, a lazy table is collected, and a figure becomes an

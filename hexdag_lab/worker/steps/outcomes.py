@@ -134,7 +134,7 @@ def ending_of(outcome: StepOutcome, fetch: Callable[[ValueRef], bytes]) -> ToolE
     assert kept is not None
     try:
         value = values.decode(kept, fetch(kept) if kept.inline is None else kept.inline)
-    except (HexdagError, OSError):
+    except HexdagError, OSError:
         return None
     if outcome.state != "raised" or flagged_error(value) is not None:  # its caller has got that as a result
         return ToolEnding(value)

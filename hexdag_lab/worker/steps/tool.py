@@ -47,7 +47,7 @@ class _Options(TypedDict, total=False):
 
 
 @overload
-def tool(function: F, /, **options: Unpack[_Options]) -> F: ...
+def tool[F](function: F, /, **options: Unpack[_Options]) -> F: ...
 @overload
 def tool(**options: Unpack[_Options]) -> Callable[[F], F]: ...
 def tool(
@@ -332,7 +332,7 @@ def _check_edited(name: str, edited: Callable[..., Any]) -> None:
         raise SchemaError(f"{name}: edited= cannot be async; use a plain function")
     try:
         inspect.signature(edited).bind("result", "arguments")
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise SchemaError(f"{name}: edited= must take two values; write edited=lambda result, arguments: …") from None
 
 

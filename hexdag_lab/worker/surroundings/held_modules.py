@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from importlib.util import spec_from_file_location
 from types import CodeType, ModuleType
+from typing import Any
 
 from hexdag_lab.pickling import module_files
 
@@ -41,7 +42,7 @@ class HeldModules:
         file = self._files.get(name)
         if file is None or not file.path:
             return None
-        loader = _TextLoader(name, file)
+        loader: Any = _TextLoader(name, file)  # the stubs ask for `load_module`, which Python has removed
         return spec_from_file_location(name, file.path, loader=loader, submodule_search_locations=file.folders)
 
 

@@ -1,7 +1,6 @@
 """The providers' own SDKs send an agent's requests to a server that refuses what their documents refuse."""
 
 import json
-from typing import Generic, TypeVar
 
 import pytest
 from pydantic import BaseModel
@@ -27,12 +26,11 @@ from tests.agents.writers import (
 
 pytestmark = NEEDS_MODELS
 
-T = TypeVar("T")
 GPT_IN_CHAT = GPT.replace("openai:", "openai-chat:")
 QWEN = "ollama:qwen3:8b"
 
 
-class Page(BaseModel, Generic[T]):
+class Page[T](BaseModel):
     rows: list[T]
 
 

@@ -70,7 +70,7 @@ def test_a_providers_model_gets_no_list_of_names_and_is_told_them_after_a_wrong_
 
 class Filter(BaseModel):
     column: str
-    inner: "Filter | None" = None
+    inner: "Filter | None" = None  # noqa: UP037
 
 
 class Query(BaseModel):

@@ -27,7 +27,7 @@ def behind(folder):
 def set_acl(path, name=ACL):
     try:
         os.setxattr(path, name, ONE_COLLEAGUE)
-    except (OSError, AttributeError):
+    except OSError, AttributeError:
         pytest.skip("this file system has no ACLs")
 
 

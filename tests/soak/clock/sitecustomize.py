@@ -16,7 +16,7 @@ def _wrong() -> float:
         try:
             with open(_file) as file:  # noqa: PTH123 - this runs at the start of each process
                 _known[:] = now + 0.2, float(file.read() or 0)
-        except (OSError, ValueError):
+        except OSError, ValueError:
             _known[0] = now + 0.2  # it is being written, or the soak is over
     return _right() + _known[1]
 

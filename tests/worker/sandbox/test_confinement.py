@@ -56,7 +56,7 @@ def test_the_promises_hold_for_a_user_who_is_not_root() -> None:
     for python in (sys.executable, f"/usr/bin/python3.{sys.version_info[1]}"):
         try:
             subprocess.check_output([python, "-c", "import hexdag_lab, psutil"], **as_nobody)
-        except (OSError, subprocess.CalledProcessError):
+        except OSError, subprocess.CalledProcessError:
             continue
         assert json.loads(subprocess.check_output([python, promises.__file__], **as_nobody)) == promises.ALLOWED
         return

@@ -128,5 +128,5 @@ def columns_of(array):
     for column in array.reshape(len(array), -1).T:
         try:
             yield column.astype(float)
-        except (TypeError, ValueError):
+        except TypeError, ValueError:
             yield np.unique(column.astype(str), return_inverse=True)[1].astype(float)

@@ -137,7 +137,7 @@ def test_a_result_is_plain_data():
     )
     again, note = read_scored_run(run.to_bytes(("a note",)))
     assert (again.stage, again[4:], note) == (run.stage, run[4:], ("a note",))
-    assert all(map(np.array_equal, again.test, run.test))
+    assert all(map(np.array_equal, again.test, run.test, strict=False))
     with_objects = run._replace(test=PredictedRows(np.array([print], object))).to_bytes()
     for data in (with_objects, pickle.dumps(run), b""):
         with pytest.raises(ValueError, match="not the predictions"):

@@ -105,7 +105,7 @@ class AssistantView:
             return ""
         try:
             value = read(node, record.fence, result)
-        except (HexdagError, OSError):  # it was pruned, and its preview is all that is left
+        except HexdagError, OSError:  # it was pruned, and its preview is all that is left
             return ""
         if preview_of(value).text != self.preview(node).text:  # the user's own `preview=` decides what is shown
             return ""

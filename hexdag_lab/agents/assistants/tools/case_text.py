@@ -106,7 +106,7 @@ def _case_text(case: Case, stages: Collection[str]) -> str:
         if not stages:
             return "(A case that is private, or has none of the stages that you read.)"
         lines = [_without_middle(masked_text(line), MAX_MESSAGE) for line in _case_lines(case, stages)]
-    except (HexdagError, OSError):
+    except HexdagError, OSError:
         return "(A case whose record was pruned, or cannot be read.)"
     return framed_whole(_without_middle("\n".join(lines), MAX_CASE), "a case")
 

@@ -14,6 +14,6 @@ def renew_blobs(tried: Tried, fetch: Callable[[str], bytes], keep: Callable[[byt
     try:
         for name in blobs_in([tried.result, tried.preview, tried.output]):
             keep(fetch(name))
-    except (HexdagError, OSError):
+    except HexdagError, OSError:
         return False
     return True

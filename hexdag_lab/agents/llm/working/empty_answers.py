@@ -125,11 +125,11 @@ def _is_call(text: str, tools: Collection[str]) -> bool:
         return any(name in tools for name in tagged.groups())
     try:
         return _is_json_call(json.loads(text, strict=False), tools)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         pass
     try:
         statements = ast.parse(text).body
-    except (SyntaxError, ValueError, RecursionError, MemoryError):  # the last two for deep nesting
+    except SyntaxError, ValueError, RecursionError, MemoryError:  # the last two for deep nesting
         return False
     calls = [isinstance(each, ast.Expr) and _is_python_call(each.value, tools) for each in statements]
     return bool(calls) and all(calls)

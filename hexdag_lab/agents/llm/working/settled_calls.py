@@ -32,7 +32,7 @@ def match_steps(calls: Sequence[ToolCallPart], steps: Sequence[StepIntent]) -> d
 def _arguments_of(call: ToolCallPart) -> dict[str, Any]:
     try:
         return call.args_as_dict()
-    except (ValueError, AssertionError):  # older versions of pydantic-ai raise these for anything but a JSON object
+    except ValueError, AssertionError:  # older versions of pydantic-ai raise these for anything but a JSON object
         return {}
 
 

@@ -8,10 +8,10 @@ ordered by name, so the order is total and the same in every process.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
-Key: TypeAlias = tuple[int, ...]
-HeapItem: TypeAlias = tuple[Key, str]
+type Key = tuple[int, ...]
+type HeapItem = tuple[Key, str]
 """A key and its item."""
 
 
@@ -28,7 +28,7 @@ class HeapNode(NamedTuple):
         return self.run[self.at]
 
 
-Heap: TypeAlias = HeapNode | None
+type Heap = HeapNode | None
 
 
 def push(heap: Heap, entries: Iterable[HeapItem]) -> Heap:

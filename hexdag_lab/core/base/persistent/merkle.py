@@ -26,16 +26,16 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from functools import lru_cache
 from hashlib import sha256
-from typing import Any, TypeAlias, TypeVar, overload
+from typing import Any, TypeVar, overload
 
 from hexdag_lab.core.base.canon import DIGEST_SIZE, hash_of
 
 V = TypeVar("V")
 T = TypeVar("T")
 
-_Leaf: TypeAlias = tuple[str, Any]
-_Branch: TypeAlias = list[Any]
-_Node: TypeAlias = _Leaf | _Branch
+type _Leaf = tuple[str, Any]
+type _Branch = list[Any]
+type _Node = _Leaf | _Branch
 
 _BITMAP = 0  #: bit i is set if there is a child for the digit i
 _BELOW = 1  #: the bytes to hash: a head and the digests of the children; None until first used

@@ -108,7 +108,7 @@ class LayeredMap(Mapping[str, V]):
         return iter(_merged(self._layers)[0].items())  # type: ignore[arg-type]  # merged, it has no marks of deleted keys
 
 
-def _settled(layers: Layers[V]) -> Layers[V]:
+def _settled[V](layers: Layers[V]) -> Layers[V]:
     """The same map with each layer at least twice as large as the one above it."""
     end, above = 1, len(layers[0])
     while end < len(layers) and above * 2 > len(layers[end]):
@@ -119,7 +119,7 @@ def _settled(layers: Layers[V]) -> Layers[V]:
     return (*_merged(layers[:end], last=end == len(layers)), *layers[end:])
 
 
-def _merged(layers: Layers[V], last: bool = True) -> Layers[V]:
+def _merged[V](layers: Layers[V], last: bool = True) -> Layers[V]:
     """The layers merged into one. If there are none below (`last`), the marks of deleted keys are dropped."""
     if len(layers) == 1:
         return layers

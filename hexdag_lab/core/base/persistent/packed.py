@@ -9,7 +9,7 @@ import pickle
 import zlib
 from collections.abc import Iterable, Iterator, Mapping
 from functools import lru_cache
-from typing import Any, Generic, TypeVar, overload
+from typing import Any, TypeVar, overload
 
 from .overlay import LayeredMap
 
@@ -21,7 +21,7 @@ PAGE = 64  #: values that are packed, and read, together
 _EMPTY = LayeredMap[Any]({})
 
 
-class _Page(Generic[V]):
+class _Page[V]:
     """Some packed values. It unpickles only what it has pickled itself."""
 
     __slots__ = ("_data", "_values")
@@ -152,7 +152,7 @@ class PartlyPacked(LayeredMap[V]):
         return PartlyPacked, (self._stored,)
 
 
-def pack(values: LayeredMap[V], keys: Iterable[str]) -> LayeredMap[V]:
+def pack[V](values: LayeredMap[V], keys: Iterable[str]) -> LayeredMap[V]:
     """Return an equal map in which the values of some keys are packed together. Unknown keys are skipped."""
     chosen = {key: values[key] for key in keys if key in values}
     if not chosen:

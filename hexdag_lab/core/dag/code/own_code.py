@@ -36,8 +36,8 @@ def is_own(module: str, home: str = "") -> bool:
 
 
 def is_module_level(code_name: str) -> bool:
-    """Return whether code is the top level of a module or a cell. IPython 7.34 names that "<cell line: 3>"."""
-    return code_name == "<module>" or code_name.startswith("<cell line: ")
+    """Return whether code is the top level of a module or a cell."""
+    return code_name == "<module>"
 
 
 def is_installed(path: str) -> bool:

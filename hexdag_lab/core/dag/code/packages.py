@@ -27,7 +27,7 @@ def spec_of_module(name: str) -> ModuleSpec | None:
         return _spec_of_submodule(name, package)
     try:
         return find_spec(name)
-    except (ImportError, ValueError):
+    except ImportError, ValueError:
         return None
 
 

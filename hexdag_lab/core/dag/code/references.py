@@ -12,9 +12,10 @@ from __future__ import annotations
 import inspect
 from annotationlib import Format, get_annotations
 from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
 from functools import partial
 from itertools import islice
-from types import BuiltinMethodType, CodeType, FunctionType, MethodType, ModuleType
+from types import BuiltinMethodType, CodeType, FunctionType, LazyImportType, MethodType, ModuleType
 from typing import Any, NamedTuple
 
 from .own_code import THIS, is_library_file, is_own, package_of
@@ -32,6 +33,14 @@ def plain_function(value: Any) -> Any:
     """Return the function under a `@node`; any other value as it is."""
     inner = getattr(value, "__hexdag_fn__", None)
     return value if inner is None else inner
+
+
+def resolved(value: Any) -> Any:
+    """Return what a `lazy import` stands for; any other value as it is. Packing reports an import that fails."""
+    if type(value) is LazyImportType:
+        with suppress(ImportError):
+            return value.resolve()
+    return value
 
 
 def module_of(value: Any) -> str:
@@ -81,7 +90,7 @@ def names_in_code(fn: FunctionType) -> set[str]:
 
 def globals_of(fn: FunctionType) -> dict[str, Any]:
     """Return the globals whose names are in a function's bytecode, sorted."""
-    return {name: fn.__globals__[name] for name in sorted(names_in_code(fn)) if name in fn.__globals__}
+    return {name: resolved(fn.__globals__[name]) for name in sorted(names_in_code(fn)) if name in fn.__globals__}
 
 
 def own_variables(fn: FunctionType) -> dict[str, Any]:

@@ -16,13 +16,12 @@ from copy import deepcopy
 from functools import lru_cache
 from itertools import groupby
 from types import CodeType
-from typing import Any, NamedTuple, TypeVar, cast
+from typing import Any, NamedTuple, cast
 
 from hexdag_lab.core.base.canon import canonical
 
 ImportStatement = ast.Import | ast.ImportFrom
 Function = ast.FunctionDef | ast.AsyncFunctionDef
-_Tree = TypeVar("_Tree", bound=ast.AST)
 _LINE = re.compile(r"[^\r\n]*(?:\r\n?|\n)|[^\r\n]+")
 QUERIED = re.compile(r"(?<![\w.])@([^\W\d]\w*)")  #: a variable in a query of pandas
 _PREDEFINED = frozenset({*vars(builtins), "__builtins__", "__annotations__", "__class__", "display"}) - {"_"}
@@ -64,7 +63,7 @@ def tree_or_none(text: str | bytes) -> ast.Module | None:
     """Return the syntax tree of a text; None if it is not valid Python."""
     try:
         return ast.parse(text)
-    except (SyntaxError, ValueError, RecursionError, MemoryError):
+    except SyntaxError, ValueError, RecursionError, MemoryError:
         return None
 
 
@@ -105,7 +104,7 @@ def compiled(module: ast.Module) -> CodeType | None:
     """Return the code of a module; None if it cannot be compiled."""
     try:
         return cast(CodeType, compile(module, "<source>", "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT, dont_inherit=True))
-    except (SyntaxError, ValueError, RecursionError):
+    except SyntaxError, ValueError, RecursionError:
         return None
 
 
@@ -334,7 +333,7 @@ def is_local(node: ast.AST, around: Iterable[ast.AST]) -> bool:
     for function in functions:
         try:
             globals_read = names_in(ast.unparse(function)).loaded
-        except (SyntaxError, RecursionError):  # one with `nonlocal` is not valid alone; the function around it decides
+        except SyntaxError, RecursionError:  # one with `nonlocal` is not valid alone; the function around it decides
             continue
         if node.id not in globals_read:
             return True
@@ -430,7 +429,7 @@ def _f_string_parts(values: list[ast.expr]) -> list[ast.expr]:
     return parts
 
 
-def copy_tree(tree: _Tree) -> _Tree:
+def copy_tree[Tree: ast.AST](tree: Tree) -> Tree:
     """Return a deep copy of a syntax tree, which shares its operators and contexts, as all parsed trees do.
 
     IPython's tracebacks give those a `parent`, through which `deepcopy` alone would copy whole other modules."""

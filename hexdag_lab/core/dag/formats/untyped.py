@@ -209,7 +209,7 @@ class _Fit:
 def _default(fn: Any, param: str) -> Any:
     try:
         return signature(fn).parameters[param].default
-    except (ValueError, TypeError, KeyError):  # there is no function, or it has no signature
+    except ValueError, TypeError, KeyError:  # there is no function, or it has no signature
         return None
 
 

@@ -16,7 +16,7 @@ def normalize_text(text: str) -> str:
     """Return code without its comments and layout."""
     try:
         return "\n".join(map(ast.unparse, statements_of(text)))
-    except (SyntaxError, ValueError, RecursionError, MemoryError):  # it then repeats only the very same text
+    except SyntaxError, ValueError, RecursionError, MemoryError:  # it then repeats only the very same text
         return text
 
 

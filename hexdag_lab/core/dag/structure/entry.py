@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Container, Iterable, Iterator, Mapping, Sequence
 from hashlib import sha256
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from hexdag_lab.core.base.encoding import composed
 from hexdag_lab.core.base.errors import UnknownNode
@@ -30,10 +30,10 @@ class Entry(NamedTuple):
         return sha256(self.spec.identity() + wires.encode("utf-8", "surrogatepass")).digest()
 
 
-Downs: TypeAlias = tuple[str, ...] | LayeredMap[bool]
+type Downs = tuple[str, ...] | LayeredMap[bool]
 """The names of downstreams, unordered. More than `MAX_TUPLE` are a `LayeredMap`, which makes edits at a hub cheap."""
 
-NodePlace: TypeAlias = tuple[int, Downs]
+type NodePlace = tuple[int, Downs]
 """The level and the downstreams of a node. They share a record, so that an edit finds both with one lookup."""
 
 MAX_TUPLE = 32

@@ -10,11 +10,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from heapq import heappop, heappush
-from typing import TypeVar
 
 from hexdag_lab.core.base.errors import CycleError
 
-T = TypeVar("T")
 Neighbours = Callable[[str], Iterable[str]]
 
 
@@ -160,7 +158,7 @@ def _find_cycle(left: set[str], downs: Mapping[str, Iterable[str]]) -> tuple[str
         places[name] = len(path) - 1
 
 
-def reached(nodes: Iterable[T], following: Callable[[T], Iterable[T]]) -> frozenset[T]:
+def reached[T](nodes: Iterable[T], following: Callable[[T], Iterable[T]]) -> frozenset[T]:
     """All that can be reached from some nodes, step by step."""
     found: set[T] = set()
     stack = list(nodes)
@@ -171,7 +169,7 @@ def reached(nodes: Iterable[T], following: Callable[[T], Iterable[T]]) -> frozen
     return frozenset(found)
 
 
-def post_order(nodes: Iterable[T], following: Callable[[T], Iterable[T]]) -> list[T]:
+def post_order[T](nodes: Iterable[T], following: Callable[[T], Iterable[T]]) -> list[T]:
     """Some nodes and all that can be reached from them, each after those that it leads to."""
     ordered: list[T] = []
     seen: set[T] = set()

@@ -68,5 +68,5 @@ def _length_of(ref: ValueRef | None) -> int:
         return 0
     try:
         return len(json.loads(ref.inline))
-    except (ValueError, TypeError, RecursionError):  # a worker can report anything
+    except ValueError, TypeError, RecursionError:  # a worker can report anything
         return 0

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import replace
-from typing import TypeVar
 
 from hexdag_lab.core.dag.structure.levels import reached
 from hexdag_lab.core.machine import events as ev
@@ -26,10 +25,9 @@ FAULTS = frozenset({NodeState.FAILED, NodeState.BLOCKED, NodeState.CANCELLED})  
 MOST_LOST = 3  #: a node whose attempts are lost more often than this is held to kill its workers
 
 
-End = TypeVar("End", bound=ms.Succeeded | ms.Failed | ms.Skipped | ms.Suspended | ms.Lost)
-
-
-def of_current_attempt(handle: Callable[[Step, End, NodeRecord], None]) -> Callable[[Step, End], None]:
+def of_current_attempt[End: ms.Succeeded | ms.Failed | ms.Skipped | ms.Suspended | ms.Lost](
+    handle: Callable[[Step, End, NodeRecord], None],
+) -> Callable[[Step, End], None]:
     """Call a handler, with the node's record, only for the end of its current attempt. Others go to `ended_again`."""
 
     def handle_end(step: Step, m: End) -> None:

@@ -222,7 +222,7 @@ def grant_all(step: Step, report: CallReport, source: CallSource, limit: CallLim
     routes = _new_routes(state, report.routes)
     if reservations or routes:
         step.emit(ev.CallsReserved, reservations=tuple(reservations), routes=routes)
-    return list(map(_with_leeway, report.intents, grants))
+    return list(map(_with_leeway, report.intents, grants, strict=False))
 
 
 def _with_leeway(intent: CallIntent, grant: CallGrant) -> CallGrant:

@@ -62,7 +62,7 @@ def _why_not_rated(state: RunState, m: ms.RateCase) -> Refused | None:
         return Refused(text, rule="too-long", fix="shorten them")
     try:
         expect = rating.expect
-    except (ValueError, TypeError, RecursionError):
+    except ValueError, TypeError, RecursionError:
         return Refused("expect is no JSON object", rule="expect", fix="use Queue.rate")
     if expect and rating.value == "good":
         return Refused("a good case expects what it has done", rule="expect", fix='leave out expect, or rate it "bad"')

@@ -90,7 +90,7 @@ def _may_mean_the_same(old: Any, new: Any) -> bool:
     if isinstance(old, dict) and isinstance(new, dict):
         return all(_may_mean_the_same(old[name], new[name]) for name in old.keys() & new.keys())
     if isinstance(old, list) and isinstance(new, list):
-        return all(map(_may_mean_the_same, old, new))
+        return all(map(_may_mean_the_same, old, new, strict=False))
     if is_same_but_for_prose(old, new):
         return True
     if not (isinstance(old, str) and isinstance(new, str)):

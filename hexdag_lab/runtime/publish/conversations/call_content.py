@@ -62,5 +62,5 @@ def parsed(text: str) -> Any:
     """Return the value of JSON, and other text as it is: a model may write anything."""
     try:
         return json.loads(text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return text

@@ -208,7 +208,7 @@ class ConversationReader:
         if step.id not in self.values and kept.codec in DATA_CODECS and kept.size <= MAX_RESULT:
             try:
                 self.values[step.id] = _batches_of(view)(kept)
-            except (HexdagError, OSError):
+            except HexdagError, OSError:
                 return False
         return step.id in self.values
 
@@ -263,6 +263,6 @@ def result_text(value: Any) -> str:
         return value
     try:
         text = json.dumps(value, ensure_ascii=False)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return repr(value)
     return text if json.loads(text) == value else repr(value)

@@ -7,7 +7,6 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import pairwise
-from os.path import commonprefix
 
 from hexdag_lab.core.base.safe_text import clean
 from hexdag_lab.core.base.secrets import masked_text
@@ -267,7 +266,7 @@ def _excerpts_of(prompts: set[str]) -> dict[str, str]:
     """Return for each system prompt the words with which it parts from the one that is most like it."""
     shared = dict.fromkeys(prompts, 0)
     for one, other in pairwise(sorted(prompts)):
-        length = len(commonprefix([one, other]))  # noqa: RUF071 - they are no paths
+        length = next((index for index, letter in enumerate(one) if letter != other[index]), len(one))
         shared[one], shared[other] = max(shared[one], length), length
     return {prompt: _excerpt(prompt, length) for prompt, length in shared.items()}
 

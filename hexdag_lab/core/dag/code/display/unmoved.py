@@ -8,14 +8,11 @@ from __future__ import annotations
 
 import ast
 from collections.abc import Hashable, Iterable
-from typing import TypeVar
 
 from hexdag_lab.core.dag.code.source.definitions import Definition, GlobalName
 from hexdag_lab.core.dag.code.syntax import body_of, first_line
 
 from .exported_clients import is_client, runnable_text
-
-Key = TypeVar("Key", bound=Hashable)
 
 _DEFINING = (ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef, ast.Import, ast.ImportFrom)
 
@@ -25,7 +22,7 @@ def in_new_order(old: dict[GlobalName, Definition], new: dict[GlobalName, Defini
     return {place: _client_in_new_order(old[place], new.get(place)) for place in _sorted_like(old, new)}
 
 
-def _sorted_like(old: Iterable[Key], new: Iterable[Key]) -> list[Key]:
+def _sorted_like[Key: Hashable](old: Iterable[Key], new: Iterable[Key]) -> list[Key]:
     """Sort `old` like `new`. What `new` lacks stays behind its predecessor."""
     position_in_new = {key: position for position, key in enumerate(new)}
     ranks = {}

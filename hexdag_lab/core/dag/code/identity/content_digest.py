@@ -28,7 +28,14 @@ from hexdag_lab.core.base.canon import canonical, digest
 from hexdag_lab.core.base.stored_names import name_in_digests
 from hexdag_lab.core.dag.code.lookups import absolute
 from hexdag_lab.core.dag.code.own_code import FILE_NODES, THIS, is_own, package_of
-from hexdag_lab.core.dag.code.references import annotations_of, cells_of, globals_of, module_of, plain_function
+from hexdag_lab.core.dag.code.references import (
+    annotations_of,
+    cells_of,
+    globals_of,
+    module_of,
+    plain_function,
+    resolved,
+)
 
 from .class_values import beyond, is_inside
 from .clients.finding import Unbuildable, recipe_of
@@ -247,7 +254,7 @@ class ContentDigest:
         """Return the outer values that a definition uses, by name: {"LIMIT": 3, "helpers.clean": <function>}.
 
         `scope` has its globals and closure variables. What it imports in its body from own modules is included."""
-        used = {name: scope[name] for name in source.names if name in scope}
+        used = {name: resolved(scope[name]) for name in source.names if name in scope}
         for module, name in self.reading.left_out:
             if module == scope.get("__name__"):
                 used.pop(name, None)
@@ -339,7 +346,7 @@ def _release(module: str) -> bytes:
 
         try:
             version = metadata.version(package)
-        except (metadata.PackageNotFoundError, ValueError):
+        except metadata.PackageNotFoundError, ValueError:
             version = ""
     return f"{module}=={version}".encode()
 

@@ -281,7 +281,7 @@ def _has_same_parameters(tree: Any, code: CodeType) -> bool:
     in_text = written_defaults(tree.args)
     in_code = code.co_varnames[: code.co_argcount + code.co_kwonlyargcount]
     # `endswith`, because `__x` in a method is compiled to `_Class__x`.
-    return len(in_text) == len(in_code) and all(map(str.endswith, in_code, in_text))
+    return len(in_text) == len(in_code) and all(map(str.endswith, in_code, in_text, strict=False))
 
 
 def _find_lambda(file: _File, code: CodeType) -> ast.AST | None:

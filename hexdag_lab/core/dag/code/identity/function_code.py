@@ -219,7 +219,7 @@ def _params(fn: Callable[..., Any]) -> tuple[Param, ...]:
         return _params_of_plain(fn)
     try:
         signature = signature_of(fn)
-    except (ValueError, TypeError):  # some builtins have no signature; assume that they take one value
+    except ValueError, TypeError:  # some builtins have no signature; assume that they take one value
         return (Param("value", required=True, kind="positional"),)
     params = []
     for name, parameter in signature.parameters.items():
@@ -257,7 +257,7 @@ def defaults_text(fn: Callable[..., Any]) -> str:
         return ""  # a shortcut: it has no defaults, and no decorator that could add some
     try:
         parameters = signature_of(fn).parameters.values()
-    except (ValueError, TypeError):  # some builtins have no signature
+    except ValueError, TypeError:  # some builtins have no signature
         return ""
     defaults = {}
     for parameter in parameters:

@@ -160,7 +160,7 @@ def _paths(text: str, module: str) -> tuple[_Path, ...]:
     In "main", `cfg.seed` gives ("main", ("cfg", "seed")), and `import io2; io2.read()` gives ("io2", ("read",))."""
     try:
         tree, names = ast.parse(text), names_in(text)
-    except (SyntaxError, ValueError, RecursionError):
+    except SyntaxError, ValueError, RecursionError:
         return ()
     lookups = lookups_in(tree)
     global_chains = [chain for chain in lookups.chains if chain[0] in names.used and not chain[0].startswith("__")]

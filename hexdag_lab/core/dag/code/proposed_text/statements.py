@@ -122,7 +122,7 @@ def statement_at(node: ast.stmt, source: str) -> Statement:
     """Return the `Statement` for a top-level node of the syntax tree of `source`."""
     try:
         return statement_of(ast.unparse(node))
-    except (RecursionError, ValueError, SyntaxError):  # Python cannot write all that it can read, such as a long sum
+    except RecursionError, ValueError, SyntaxError:  # Python cannot write all that it can read, such as a long sum
         return statement_of(ast.get_source_segment(source, node) or "pass")
 
 

@@ -232,7 +232,7 @@ def _arguments_clash(given: Any, wanted: Any, items_clash: ClashRule) -> bool:
         wanted_items *= len(given_items)
     if len(given_items) != len(wanted_items):  # as for `Counter[str]` and `dict[str, int]`: they cannot be paired
         return False
-    return any(map(items_clash, given_items, wanted_items))
+    return any(map(items_clash, given_items, wanted_items, strict=False))
 
 
 def _have_comparable_arguments(given_class: type, wanted_class: type) -> bool:
@@ -250,7 +250,7 @@ def _tuples_clash(given_items: tuple[Any, ...], wanted_items: tuple[Any, ...], i
             for given, wanted in product(given_items, wanted_items)
             if given is not ... and wanted is not ...
         )
-    return len(given_items) != len(wanted_items) or any(map(items_clash, given_items, wanted_items))
+    return len(given_items) != len(wanted_items) or any(map(items_clash, given_items, wanted_items, strict=False))
 
 
 def values_of(annotation: Any) -> Any:

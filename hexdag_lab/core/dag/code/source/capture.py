@@ -956,6 +956,6 @@ def _whole_file(name: str, module: Module) -> Definition:
         content = decode_source(file_of(module.spec) or b"")
         text = "\n".join(python_lines(content)).rstrip()  # the same line ends on every system
         safe = masked_code(text)
-    except (ValueError, SyntaxError):  # it is no text, but a compiled extension
+    except ValueError, SyntaxError:  # it is no text, but a compiled extension
         return Definition(module=name, name="", kind="unknown", text=f"# {name} has no source", lacks="its source")
     return Definition(module=name, name="", kind="module", text=safe, lacks=SECRET if safe != text else "")

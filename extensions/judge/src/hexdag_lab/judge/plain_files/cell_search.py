@@ -8,7 +8,7 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import wraps
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Concatenate, NamedTuple, ParamSpec, TypeVar
+from typing import TYPE_CHECKING, Any, Concatenate, NamedTuple
 
 from hexdag_lab.core.base import screens
 from hexdag_lab.core.base.errors import AlreadyDecided, Refused
@@ -29,8 +29,6 @@ from .reporting.run_progress import RunProgress
 from .source.running_cell import RunningCell, find_notebook
 from .study.options import StudyOptions
 
-P = ParamSpec("P")
-T = TypeVar("T")
 _OF_OPEN_STUDY = ("id", "_connection", "_by", "_run", "_pins", "_opening_id")  # set by `Study.__init__`
 
 
@@ -347,7 +345,7 @@ def _has_person() -> bool:
     return bool(request.get("content", {}).get("allow_stdin"))
 
 
-def _starts_next(method: Callable[Concatenate[Study, P], T]) -> Callable[Concatenate[StudyInCell, P], T]:
+def _starts_next[**P, T](method: Callable[Concatenate[Study, P], T]) -> Callable[Concatenate[StudyInCell, P], T]:
     """Decorate a method so that it first starts the next study if this one is of earlier code, or waits."""
 
     @wraps(method)

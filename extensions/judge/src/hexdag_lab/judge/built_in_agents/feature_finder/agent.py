@@ -133,7 +133,7 @@ def _was_rejected(study: Study, experiment: Experiment) -> bool:
 def _recipe_of(search: Experiment) -> FeatureRecipe:
     try:
         return FeatureRecipe.from_json(search.output.strip().rpartition("\n")[2])
-    except (ValueError, TypeError):  # it has failed, or was stopped
+    except ValueError, TypeError:  # it has failed, or was stopped
         return FeatureRecipe()
 
 

@@ -133,7 +133,7 @@ def _make_safe(feature: Feature, seen: SeenSite, rows: pd.DataFrame) -> Feature 
     """Return a feature whose line gives a finite number for every row that it will run on; None if there is none."""
     try:
         values = pd.concat([pd.Series(seen.dialect.evaluate(feature, frame)) for frame in seen.frames])
-    except (KeyError, TypeError, ValueError, AttributeError):
+    except KeyError, TypeError, ValueError, AttributeError:
         return None
     if values.dtype.kind not in "biuf":
         return None if feature.expression else feature

@@ -6,11 +6,7 @@ import re
 import warnings
 
 import pandas as pd
-
-try:
-    from pandas.tseries.api import guess_datetime_format
-except ImportError:  # it is public from pandas 2.2
-    from pandas._libs.tslibs.parsing import guess_datetime_format
+from pandas.tseries.api import guess_datetime_format
 
 MIN_PARSED = 0.98  #: the share of a column's texts that must be dates
 #: Days that are misread as years spread the dates over three decades. A reading that spans this much more is wrong.

@@ -349,7 +349,7 @@ def _cells_around(plan: FilePlan, texts: Mapping[TextKey, str]) -> tuple[tuple[s
     above = tuple(re.split(r"(?m)^# cell \d+\n", plan.context.above))
     try:
         cells = read_cells(Path(plan.path))
-    except (HexdagError, OSError):  # the study does not depend on the file
+    except HexdagError, OSError:  # the study does not depend on the file
         return above, ()
     last = plan.may_change[1]
     if is_notebook(plan.file):

@@ -114,7 +114,7 @@ def _answer_of(look: Experiment) -> tuple[RoundsQuestion, int] | None:
     try:
         model, arguments, rounds = json.loads(look.output.strip().rpartition("\n")[2])
         return RoundsQuestion(model, tuple(map(tuple, arguments))), int(rounds)
-    except (ValueError, TypeError):  # it has failed or was stopped, or the model has no `fit`
+    except ValueError, TypeError:  # it has failed or was stopped, or the model has no `fit`
         return None
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import ast
 from collections.abc import Mapping, Sequence
 from functools import lru_cache
-from typing import NamedTuple, Protocol, TypeVar
+from typing import NamedTuple, Protocol
 
 from hexdag_lab.core.dag.code.slicing import leading_to
 
@@ -19,9 +19,6 @@ class _PlacedCall(Protocol):
 
     @property
     def node(self) -> ast.Call: ...
-
-
-_Call = TypeVar("_Call", bound=_PlacedCall)
 
 
 class LocatedModel(NamedTuple):
@@ -91,7 +88,7 @@ def _successor(
     return next((call for call in reversed(after) if ast.dump(call.node) not in others), None)
 
 
-def reaching_score(calls: Sequence[_Call], texts: Mapping[TextKey, str], score: str) -> list[_Call]:
+def reaching_score[Call: _PlacedCall](calls: Sequence[Call], texts: Mapping[TextKey, str], score: str) -> list[Call]:
     """Return the calls that lead to the score. All count where that is not in sight, and so do those in modules."""
     statements = _statements(texts)
     spelled = "".join(map(ast.unparse, statements_in(score)))

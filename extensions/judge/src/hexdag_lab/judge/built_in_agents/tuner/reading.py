@@ -56,7 +56,7 @@ def statements_in(text: str) -> tuple[ast.stmt, ...]:
     """Return the statements of a cell or a function's text; none if it is not Python."""
     try:
         return tuple(statements_of(text))
-    except (SyntaxError, ValueError):
+    except SyntaxError, ValueError:
         return ()
 
 
@@ -215,5 +215,5 @@ def literal(expression: ast.expr | None) -> object:
     """Return the value that an expression spells out; `...` if it is computed."""
     try:
         return ... if expression is None else ast.literal_eval(expression)
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return ...

@@ -66,7 +66,7 @@ def _validation_parts(groups: NDArray[Any], *, is_ordered: bool) -> list[NDArray
         return [ranks >= count * (VALIDATION_PARTS - 1) // VALIDATION_PARTS]
     part = np.random.default_rng(0).permutation(count)[ranks] % VALIDATION_PARTS
     needed = int(np.clip(MIN_VALIDATION_ROWS * VALIDATION_PARTS // len(ranks) + 1, 1, MAX_SCORED_PARTS))
-    return [part == number for number in range(min(needed, count))]
+    return [part == number for number in range(min(needed, int(count)))]
 
 
 def _best_rounds(curves: list[_LossCurve], most: int, seconds: float) -> int:

@@ -38,7 +38,7 @@ async def read_rows(store: Store, id_: str, after: int = 0) -> tuple[HistoryHead
         return HistoryHead(first_link(id_), 0), rows
     try:
         link = hash_chain.unpack(json.loads(value.data)["link"].encode())
-    except (SchemaError, ValueError, TypeError, LookupError, AttributeError):
+    except SchemaError, ValueError, TypeError, LookupError, AttributeError:
         link = first_link(id_)  # the history goes on, and an audit finds the break
     return HistoryHead(link, value.rev), rows
 

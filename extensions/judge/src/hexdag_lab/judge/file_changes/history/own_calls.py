@@ -55,7 +55,7 @@ class _Sorter:
     def sort(self, text: str) -> SortedCell:
         try:
             statements = statements_of(text)
-        except (SyntaxError, ValueError, RecursionError):
+        except SyntaxError, ValueError, RecursionError:
             return SortedCell([ast.Expr(ast.Constant(text.strip()), lineno=1, col_offset=0)], frozenset())
         self._our_lines = set()
         self._user_lines = set()

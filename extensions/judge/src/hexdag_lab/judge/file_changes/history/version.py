@@ -156,7 +156,7 @@ class FileVersion:
     def _load(self, blob: str) -> FileCheck | None:
         try:
             return self._shelf.check(blob) if blob else None
-        except (StoreUnavailable, SchemaError):  # the next check finds it again
+        except StoreUnavailable, SchemaError:  # the next check finds it again
             return None
 
     @property

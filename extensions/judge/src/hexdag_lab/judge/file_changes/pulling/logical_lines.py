@@ -138,7 +138,7 @@ def _key(text: str) -> str:
     for before, after in _FRAMES:
         try:
             return " ".join([_unparse(parsed(before + text + after)), *comments])
-        except (SyntaxError, RecursionError, ValueError):
+        except SyntaxError, RecursionError, ValueError:
             continue
     return text.strip()
 

@@ -78,7 +78,7 @@ def has_version(state: RunState, number: int, file: Path, *, only_modules: bool)
     """Return whether `write_version` has nothing left to write; None if it would be refused."""
     try:
         return not any(edits_for(state, number, file, only_modules=only_modules))
-    except (Refused, OSError):
+    except Refused, OSError:
         return None
 
 

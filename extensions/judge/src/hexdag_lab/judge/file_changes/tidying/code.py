@@ -47,7 +47,7 @@ class ParsedCode:
         self.text = "".join(piece.text for piece in self.pieces)
         try:
             self.statements = statements_of(self.text)
-        except (SyntaxError, ValueError):
+        except SyntaxError, ValueError:
             self.statements = []
 
     @cached_property

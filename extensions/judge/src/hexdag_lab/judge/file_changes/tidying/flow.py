@@ -191,7 +191,8 @@ class ModelFlow:
             for condition in loop.ifs:
                 self._visit(condition, scope, is_certain=False)
         for part in (node.key, node.value) if isinstance(node, ast.DictComp) else (node.elt,):
-            self._visit(part, scope, is_certain=False)
+            if part is not None:  # `{**row for row in rows}` has no value
+                self._visit(part, scope, is_certain=False)
 
     def _follow_attributes(self) -> None:
         """Treat each `self.name` as one variable, in whichever class and method it stands."""

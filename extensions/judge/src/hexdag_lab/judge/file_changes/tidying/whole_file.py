@@ -86,7 +86,7 @@ def _of_models(words: Iterable[str]) -> tuple[str, ...]:
 def _code_of(path: Path) -> dict[int, str]:
     try:
         return read_cells(path)
-    except (HexdagError, OSError, ValueError):
+    except HexdagError, OSError, ValueError:
         return {}
 
 

@@ -25,7 +25,7 @@ def check(checked: CheckedRun) -> Iterator[Finding]:
     for new in find_new_rows(checked):
         try:
             wrong = find_wrong_inputs(new)
-        except (TypeError, ValueError):  # a model may take anything, such as lists of tokens
+        except TypeError, ValueError:  # a model may take anything, such as lists of tokens
             continue
         has_compared = has_compared or not new.is_refused
         if wrong is not None:

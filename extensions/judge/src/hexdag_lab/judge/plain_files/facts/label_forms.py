@@ -28,7 +28,7 @@ Columns = dict[Any, Array]
 
 def can_tell(labels: Array) -> bool:
     """Return whether there are enough labels to rule out chance."""
-    return len(labels) >= MIN_ROWS and len(labels) - np.bincount(codes_of(labels)).max() >= MIN_CLASS_ROWS
+    return len(labels) >= MIN_ROWS and len(labels) - int(np.bincount(codes_of(labels)).max()) >= MIN_CLASS_ROWS
 
 
 def is_one_to_one(values: Array, labels: Array) -> bool:

@@ -46,7 +46,7 @@ def is_repeat(one: SeenScore, other: SeenScore) -> bool:
     if one is other:
         return True
     is_alike = one.validation is None and metric_of(one) == metric_of(other) and one.call.value == other.call.value
-    return is_alike and all(map(are_same, one.call.arguments, other.call.arguments))
+    return is_alike and all(map(are_same, one.call.arguments, other.call.arguments, strict=False))
 
 
 def metric_of(score: SeenScore) -> str:

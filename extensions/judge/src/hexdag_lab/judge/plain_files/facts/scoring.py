@@ -50,7 +50,7 @@ class Scoring(NamedTuple):
         """Whether the labels are classes, and not amounts."""
         if self.call.own is None:
             return not is_of_amounts(self.call)
-        return self.labels.dtype.kind not in "iuf" or codes_of(self.labels).max() < 2
+        return self.labels.dtype.kind not in "iuf" or bool(codes_of(self.labels).max() < 2)
 
     def value_of(self, predictions: Array, labels: Array | None = None) -> float | None:
         """Return the score of other predictions; None if it has none."""

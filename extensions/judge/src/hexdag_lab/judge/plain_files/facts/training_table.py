@@ -64,7 +64,7 @@ class NumberTable:
         low, high = self._range
         outside = np.maximum(np.maximum(low - values, values - high), 0)
         deviations = outside / np.where(self.spread > 0, self.spread, np.inf)
-        return np.where(np.isnan(deviations), 0, deviations)
+        return np.asarray(np.where(np.isnan(deviations), 0, deviations))
 
 
 class TrainingStep(NamedTuple):

@@ -104,7 +104,9 @@ def find_label_units(checked: CheckedRun, evaluation: SeenEvaluation) -> Argumen
     else:
         output = as_array(use.output)
         fits_labels = output.shape == labels.shape and 10 * _squared_error(labels, output) < error
-        is_mixed = fits_labels and follows_from(predictions, output) and _squared_error(labels, output) < labels.var()
+        is_mixed = (
+            fits_labels and follows_from(predictions, output) and _squared_error(labels, output) < float(labels.var())
+        )
     if not is_mixed:
         return None
     text = (

@@ -6,7 +6,7 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Hashable, Iterator, Sequence
 from statistics import fmean
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from hexdag_lab.core.runs.metrics import Direction
 from hexdag_lab.judge.plain_files.rows.scorers import DIRECTIONS
@@ -17,8 +17,6 @@ from .marks import MarkColumn
 from .row_map import CallSweep, Order, RowMap
 from .values import Scalar, as_scalar
 from .words import mentions, words_of
-
-T = TypeVar("T")
 
 MIN_AGREEMENT = 0.8  #: of the marks with "the answer has the label", for that field to be the label
 _LOWER_IS_BETTER = re.compile(r"err|wrong|loss|mistake|incorrect|distance|!=", re.IGNORECASE)
@@ -127,7 +125,7 @@ class Aligner:
         ranks = []
         for sweep in sweeps:
             answers = [sweep.answers.get(text) for text in order]
-            ranks.append(_purity(answers, predictions) + fmean(map(mentions, answers, predictions)))
+            ranks.append(_purity(answers, predictions) + fmean(map(mentions, answers, predictions, strict=False)))
         fields = [(found, share >= 1) for found, share in zip(self._fields, shares[position], strict=True)]
         labels = _ranked(fields, shares[position])
         best = column.best or DIRECTIONS.get(column.metric.metric.rpartition("_")[2])
@@ -140,7 +138,7 @@ def direction_by_name(code: str) -> Direction:
     return "min" if _LOWER_IS_BETTER.search(code) else "max"
 
 
-def _ranked(items: Sequence[T], ranks: Sequence[float]) -> list[T]:
+def _ranked[T](items: Sequence[T], ranks: Sequence[float]) -> list[T]:
     """Sort the items with the highest rank first. Equal ones keep their order."""
     return [items[number] for number in sorted(range(len(items)), key=lambda number: -ranks[number])]
 
@@ -170,7 +168,7 @@ def _fit_marks(marks: Sequence[float], order: Order, sweep: CallSweep, found: La
     answers = [sweep.answers.get(text) for text in order]
     labels = [None if found is None else found.values.get(text) for text in order]
     purity = _purity(list(zip(answers, labels, strict=True)), marks)
-    hits = list(map(mentions, answers, labels))
+    hits = list(map(mentions, answers, labels, strict=False))
     middle = (min(marks) + max(marks)) / 2 if min(marks) < max(marks) else 0.5
     agreement = fmean(hit == (mark > middle) for hit, mark in zip(hits, marks, strict=True))
     high_share = fmean(mark > middle for mark in marks)
@@ -209,7 +207,9 @@ def find_predictions(
         # A number may be parsed as a text, but no number stands for a label that is a text.
         is_typed = not are_texts or any(isinstance(value, str) for value in values)
         if is_typed and [is_same_label(value, label) for value, label in zip(values, labels, strict=True)] == is_right:
-            fitting.append((_purity(answers, values), fmean(map(mentions, answers, values)), clock, values))
+            fitting.append(
+                (_purity(answers, values), fmean(map(mentions, answers, values, strict=False)), clock, values)
+            )
     best = max(fitting, key=lambda fit: fit[:3], default=None)
     # With no right row, any column differs from the labels.
     return None if best is None or (not any(is_right) and best[1] < NEARLY_ALL) else best[3]

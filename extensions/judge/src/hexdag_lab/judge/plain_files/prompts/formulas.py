@@ -176,7 +176,7 @@ def _values_in_turns(rows: RowMap) -> Iterator[tuple[Order, list[Scalar], int]]:
 
 def _share_in_answers(rows: RowMap, predictions: _Predictions) -> float:
     answers = (map(sweep.answers.get, predictions.rows) for sweep in rows.sweeps)
-    shares = (fmean(map(mentions, of_sweep, predictions.values)) for of_sweep in answers)
+    shares = (fmean(map(mentions, of_sweep, predictions.values, strict=False)) for of_sweep in answers)
     return max(shares, default=0.0)
 
 

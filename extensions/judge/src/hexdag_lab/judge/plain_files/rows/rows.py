@@ -103,7 +103,7 @@ def numbers_of(column: Any) -> Array:
     if series.dtype.kind not in "mM":
         series = series.astype(object).map(str, na_action="ignore")
     codes = pd.factorize(series, sort=True)[0]
-    return np.where(codes < 0, np.nan, codes)
+    return np.asarray(np.where(codes < 0, np.nan, codes))
 
 
 def is_linear(one: Array, other: Array) -> bool:

@@ -167,7 +167,7 @@ def checks_with_folds(
 
 def _compare_folds(before: Any, after: Any, truth: LabelsInput, scorer: Scorer) -> Measure:
     """The scores of the search are too rough for a verdict."""
-    if all(map(np.array_equal, before, after)):  # as in the run's own baseline
+    if all(map(np.array_equal, before, after, strict=False)):  # as in the run's own baseline
         return Measure(0.0, interval=(0.0, 0.0))
     old, new = (scores_of(side, truth, [scorer])[scorer.name] for side in (before, after))
     return measure_pair([old], [new], CONFIDENCE, scorer.best).change

@@ -302,7 +302,7 @@ def _refine(keys: tuple[Array, Array], columns: Iterable[tuple[Array, Array]]) -
             rows = _match(finer)
         else:  # a further column can only part a pair, and matching a large table again is slow
             rows = np.where(our_column == their_column[unique_match], unique_match, -1)
-        matched = (rows >= 0).sum()
+        matched = int((rows >= 0).sum())
         if matched >= wanted:
             keys = finer
             wanted = matched

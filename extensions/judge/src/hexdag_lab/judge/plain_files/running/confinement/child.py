@@ -96,7 +96,7 @@ class CellProcess:
         while True:
             try:
                 message = unpickler(self._process.stdout).load()
-            except (EOFError, pickle.UnpicklingError):
+            except EOFError, pickle.UnpicklingError:
                 text = f"the process that runs the cells ended with code {self._process.wait()} in {self._now}"
                 message = Refused(text, rule="cell-fails", fix="check that the file runs, and that the memory suffices")
                 self._quote_output(message, None)

@@ -41,6 +41,6 @@ def _read_text(file: Path, *keys: str | int) -> str:
         value: Any = json.loads(file.read_bytes())
         for key in keys:
             value = value[key]
-    except (OSError, ValueError, LookupError, TypeError):
+    except OSError, ValueError, LookupError, TypeError:
         return ""
     return value if isinstance(value, str) else ""

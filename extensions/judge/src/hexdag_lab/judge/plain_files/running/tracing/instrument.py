@@ -6,7 +6,7 @@ import ast
 import copy
 import re
 from functools import lru_cache
-from typing import Any, TypeVar
+from typing import Any
 
 from hexdag_lab.core.dag.code.slicing import bound_by, changed_by
 from hexdag_lab.core.dag.code.syntax import attribute_chain, copy_tree
@@ -31,7 +31,6 @@ from .spellings import (
 
 MAX_CALL_LENGTH = 90
 MAX_CACHED_STATEMENTS = 2_000
-Tree = TypeVar("Tree", bound=ast.AST)
 
 _COMPILING_DECORATOR = re.compile(r"\b(n?jit|(gu)?vectorize|jitclass|cfunc|script|compile|tf\.function)\b")
 _PLAIN_BUILTINS = {"abs", "float", "int", "isinstance", "len", "max", "min", "print", "range", "str", "super"}
@@ -46,7 +45,7 @@ def instrument_statement(statement: CellStatement, *, traces_assignments: bool =
     return statement._replace(node=node)
 
 
-def instrument(tree: Tree, file: str, *, traces_assignments: bool = False) -> Tree:
+def instrument[Tree: ast.AST](tree: Tree, file: str, *, traces_assignments: bool = False) -> Tree:
     """Let a tree call the hooks. It is changed in place."""
     rewritten: Tree = _Instrumenter(file, traces_assignments).visit(tree)
     return ast.fix_missing_locations(rewritten)

@@ -13,7 +13,7 @@ from importlib.machinery import ModuleSpec, SourceFileLoader
 from importlib.util import decode_source, spec_from_file_location
 from pathlib import Path
 from types import ModuleType
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from hexdag_lab.core.dag.code.own_code import is_library_file, package_of
 from hexdag_lab.core.dag.code.secrets import masked_code
@@ -119,7 +119,8 @@ class OwnModuleFinder:
     def _given_spec(self, name: str) -> ModuleSpec | None:
         module = self._given[name]
         file = os.path.normpath(Path(self._home, module.path))
-        loader = _InstrumentingLoader(name, file, module.text, self._traces_assignments)
+        # The stubs ask for `load_module`, which Python has removed.
+        loader: Any = _InstrumentingLoader(name, file, module.text, self._traces_assignments)
         spec = spec_from_file_location(name, file, loader=loader)
         if spec is not None and spec.submodule_search_locations and self._folder is not None:
             spec.submodule_search_locations = [str(self._folder / name.replace(".", "/"))]

@@ -98,7 +98,7 @@ class _Batches:
             return pd.concat(parts)
         try:
             return np.concatenate([part.detach().cpu() if hasattr(part, "detach") else part for part in parts])
-        except (TypeError, ValueError):  # texts that are padded to different lengths, or sparse matrices
+        except TypeError, ValueError:  # texts that are padded to different lengths, or sparse matrices
             return None
 
 
@@ -287,7 +287,7 @@ def _join_scores(scores: list[PlacedScore]) -> PlacedScore | None:
     try:
         first, second = (np.concatenate([score.call.arguments[side] for score in scores]) for side in (0, 1))
         value = LibraryScorer(call.metric, call.keywords).load()(first, second)
-    except (TypeError, ValueError):  # the batches have different shapes
+    except TypeError, ValueError:  # the batches have different shapes
         return None
     mean = NearValue(float(np.mean([score.call.score for score in scores])), "the mean of its batches")
     text = f"{call.text} of all batches"

@@ -60,7 +60,7 @@ def code_files(root: Path, words: re.Pattern[str], *, is_recursive: bool) -> lis
             texts = list(read_cells(path).values())
             if any(map(words.search, texts)):
                 files.append(CodeFile(path, texts))
-        except (HexdagError, OSError, ValueError, RecursionError):
+        except HexdagError, OSError, ValueError, RecursionError:
             continue
     return files
 

@@ -24,7 +24,7 @@ def cell_graph(file: PlainFile, score: MainScore | None = None, headings: Mappin
         blocks = blocks_of(file)
         statements = [statement for block in blocks for statement in block.statements]
         sources = sources_of([statement.node for statement in statements])
-    except (Refused, RecursionError):  # the latter for a sum of a thousand terms
+    except Refused, RecursionError:  # the latter for a sum of a thousand terms
         return CellGraph()
     positions = [block.position for block in blocks for _ in block.statements]
     scoring = [index for index, statement in enumerate(statements) if _computes(statement, score)]
