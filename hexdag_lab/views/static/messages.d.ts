@@ -96,25 +96,13 @@ export interface GoMessage {
   tab?: string;
   items?: ItemQuery;
   health?: "" | "figures" | "cases";
-  /**
-   * @minItems 4
-   * @maxItems 4
-   */
   calls?: [string, number, string, boolean];
   conversation?: ConversationAsked;
   findings?: FindingsQuery | null;
   pane?: string;
   search?: string;
   past?: number | null;
-  /**
-   * @minItems 2
-   * @maxItems 2
-   */
   compared?: [number, number];
-  /**
-   * @minItems 2
-   * @maxItems 2
-   */
   sides?: [string, string];
   experiment?: string;
   best?: string;
@@ -550,7 +538,7 @@ export interface DoRate {
   n: number;
   act: "rate";
   key: string;
-  value: ("good" | "bad") | null;
+  value: "good" | "bad" | null;
   note?: string;
   part?: string;
   texts?: {
@@ -849,10 +837,6 @@ export interface LabelsMessage {
     [k: string]: string;
   };
   calls?: {
-    /**
-     * @minItems 2
-     * @maxItems 2
-     */
     [k: string]: [string, string];
   };
 }
@@ -1252,10 +1236,6 @@ export interface SearchHit {
   title: string;
   agent: string;
   state: "waiting" | "working" | "proposed" | "done" | "failed" | "skipped";
-  /**
-   * @minItems 3
-   * @maxItems 3
-   */
   snippet: [string, string, string];
 }
 /**
@@ -1407,7 +1387,7 @@ export interface CaseStage {
  * If `is_offered`, the note and the corrections are those of an approver, and nobody has rated the case.
  */
 export interface CaseRatingData {
-  value: ("good" | "bad") | null;
+  value: "good" | "bad" | null;
   note: string;
   by: string;
   is_offered: boolean;
@@ -1483,10 +1463,6 @@ export interface HealthPage {
  */
 export interface WorseBanner {
   proposal: string;
-  /**
-   * @minItems 3
-   * @maxItems 3
-   */
   headline: [string, string, string];
   only: string;
   details: string[];
@@ -1647,7 +1623,7 @@ export interface FileVersionRow {
  */
 export interface PlottedScore {
   metric: string;
-  best: ("min" | "max") | null;
+  best: "min" | "max" | null;
   value: number;
   text: string;
   is_untrue: boolean;
@@ -1847,10 +1823,6 @@ export interface ReviewData {
   rivals: RivalData[];
   picture: GraphPicture | null;
   next: string;
-  /**
-   * @minItems 2
-   * @maxItems 2
-   */
   markdown: [string, string];
   may_request_review: boolean;
   choices?: ChoicesData | null;
@@ -2900,7 +2872,7 @@ export interface StudyHead {
   may_propose: boolean;
   figures: BestFigures | null;
   control: ControlData | null;
-  verdict: ("better" | "worse" | "unclear" | "unchecked") | null;
+  verdict: "better" | "worse" | "unclear" | "unchecked" | null;
 }
 /**
  * The calls of models by a study's experiments: "120 calls", "$0.41", "$2.00", and the used share of that limit.
@@ -3041,10 +3013,6 @@ export interface ComparedCaseData {
   rating: string;
   value: ItemField[];
   pairs: number;
-  /**
-   * @minItems 2
-   * @maxItems 2
-   */
   faults: [string, string];
   actions: ChangedAction[];
   stages: ComparedStage[];

@@ -11,12 +11,12 @@ const positionOf = (id = "") => parseInt(id.replace("run", ""), 10);
 
 /** Focuses the turn once it is drawn. In a long conversation, it first calls `loadMore` until that turn is there. */
 export function useGoToTurn(
-  talk: RefObject<HTMLElement>,
+  talk: RefObject<HTMLElement | null>,
   wanted: WantedTurn | undefined,
   thread: ThreadData | undefined,
   loadMore: () => void,
 ) {
-  const reached = useRef<WantedTurn>();
+  const reached = useRef<WantedTurn>(undefined);
   useEffect(() => {
     if (!wanted || !thread || reached.current === wanted) return;
     const isHidden = wanted.turn >= positionOf(thread.first.at(-1)) && wanted.turn < positionOf(thread.last[0]);

@@ -8,7 +8,7 @@ const NEAR = 24; // pixels from the end, within which a reader still follows
 const STICKY_BUTTONS = 64; // pixels at the bottom of a panel, which its own buttons may cover
 
 /** Only the nearest box that scrolls is moved. `scrollIntoView` would also move the notebook around it. */
-export function useLatestInSight(talk: RefObject<HTMLElement>, isWanted = false) {
+export function useLatestInSight(talk: RefObject<HTMLElement | null>, isWanted = false) {
   useLayoutEffect(() => {
     const element = talk.current;
     const turns = element?.querySelector(":scope > .turns");

@@ -74,7 +74,7 @@ export const onlyAsksFor = (turn: TurnData | undefined, next: TurnData | undefin
 /** `asker` is the model's turn that has no row of its own. */
 export function Turn({ id, turn, host, asker }: Props & { asker: TurnData | undefined }) {
   const [rewind, setRewind] = useState<RewindKind>();
-  const opener = useRef<HTMLElement>();
+  const opener = useRef<HTMLElement>(undefined);
   if (turn.role === "speaker" || turn.role === "system") return <Speaker id={id} turn={turn} host={host} />;
   if (turn.passes_on) return <LabPrompt id={id} turn={turn} host={host} />;
   const isMessage = turn.role === "user" || turn.role === "model";

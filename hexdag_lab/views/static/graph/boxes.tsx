@@ -2,6 +2,7 @@
 
 import { useReducer } from "preact/hooks";
 import type { Box, BoxHead, Chip } from "../messages.d.ts";
+import { pixels } from "../pixels.ts";
 import { cellText, HEADING_HEIGHT, heightOf, linesOf, moreRows, ROW_HEIGHT, type ShownTable } from "./content.ts";
 import { bylineWidth, changesOf, stackKey, TABLE_ROWS, type Tile, total, type Wishes, wordsOf } from "./content.ts";
 import { contentTop, hasFrame, type Placed, type Sheet, spanIn, tableLefts } from "./layout.ts";
@@ -53,7 +54,7 @@ export function BoxView({ stage, placed }: Props) {
   const tiles = content.tiles.map((tile) => {
     const { left, width } = spanIn(stage.sheet, placed, tile.column);
     const [x, y] = hasFrame(box) ? [left - placed.x, contentTop(box)] : [left, placed.y];
-    const style = isList ? undefined : { left: x, top: y + tile.y, width, height: tile.height };
+    const style = isList ? undefined : pixels({ left: x, top: y + tile.y, width, height: tile.height });
     const key = tile.node === undefined ? stackKey(scene, tile.chip) : scene.name(tile.node);
     if (tile.node === undefined) return <Stack key={key} stage={stage} tile={tile} style={style} />;
     return <NodeChip key={key} stage={stage} node={tile.node} chip={tile.chip} style={style} />;
@@ -66,7 +67,7 @@ export function BoxView({ stage, placed }: Props) {
       class={classes("box", `as-${scene.look(box)}`, isSelected && "is-selected")}
       aria-label={box.head?.title ?? `By ${box.table?.parameter}`}
       data-box={box.key}
-      style={isList ? undefined : { left: placed.x, top: placed.y, width: placed.width, height: placed.height }}
+      style={isList ? undefined : pixels({ left: placed.x, top: placed.y, width: placed.width, height: placed.height })}
     >
       {box.head && <Head stage={stage} placed={placed} head={box.head} />}
       {!isFolded && content.table && <Table stage={stage} placed={placed} table={content.table} />}
@@ -105,7 +106,7 @@ function Head({ stage: { scene, toggle, isList }, placed, head }: Props & { head
             {staleSuffix(scene.countStale(box))}
           </small>
         ) : (
-          <small style={isList ? undefined : { maxWidth: bylineWidth(head, false) }}>{byline}</small>
+          <small style={isList ? undefined : pixels({ maxWidth: bylineWidth(head, false) })}>{byline}</small>
         )}
       </span>
       {isFolded && <small>{subtitle}</small>}
@@ -135,7 +136,7 @@ function nodeButton({ scene, wishes, select, isLeftOut }: Stage, node: number, k
   };
 }
 
-type Style = Record<string, number> | undefined;
+type Style = Record<string, string> | undefined;
 
 function NodeChip({ stage, node, chip, style }: { stage: Stage; node: number; chip: Chip; style: Style }) {
   const { scene } = stage;
@@ -203,18 +204,18 @@ function Table({ stage, placed, table }: Props & { table: ShownTable }) {
   const packed = widths.map((_, k) => labelWidth + total(widths.slice(0, k)));
   const lefts = isList ? packed : tableLefts(sheet, placed).map((left) => left - start);
   const width = (lefts.at(-1) ?? 0) + (widths.at(-1) ?? 0);
-  const cellStyle = (k: number) => ({ left: lefts[k], width: widths[k] });
+  const cellStyle = (k: number) => pixels({ left: lefts[k], width: widths[k] });
   const place = { left: start - placed.x, top: contentTop(placed.box), height: heightOf(table) };
   return (
-    <div class="box-table" style={isList ? undefined : place}>
-      <div class="box-row box-headings" aria-hidden="true" style={{ width, height: HEADING_HEIGHT }}>
+    <div class="box-table" style={isList ? undefined : pixels(place)}>
+      <div class="box-row box-headings" aria-hidden="true" style={pixels({ width, height: HEADING_HEIGHT })}>
         {data.parameter}
         {data.columns.map((heading, k) => (
           <span style={cellStyle(k)}>{heading}</span>
         ))}
       </div>
       {rows.map((row) => (
-        <div key={row} class="box-row" style={{ width, height: ROW_HEIGHT }}>
+        <div key={row} class="box-row" style={pixels({ width, height: ROW_HEIGHT })}>
           <bdi>{data.rows[row]}</bdi>
           {data.cells[row]?.map(
             (node, k) =>
@@ -232,7 +233,7 @@ function Table({ stage, placed, table }: Props & { table: ShownTable }) {
           type="button"
           tabIndex={-1}
           class="box-row box-more"
-          style={{ width, height: ROW_HEIGHT }}
+          style={pixels({ width, height: ROW_HEIGHT })}
           data-count={hidden}
           onClick={() => showRows(placed.box.key, Math.max(rows.length, TABLE_ROWS) + MORE_ROWS)}
         >

@@ -3,6 +3,7 @@
 import type { RefObject } from "preact";
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { Chip, GraphPicture } from "../messages.d.ts";
+import { pixels } from "../pixels.ts";
 import { useSize } from "../review/hooks.ts";
 import { BoxView, type Stage } from "./boxes.tsx";
 import { type Content, contentOf, headWidth, type Wishes } from "./content.ts";
@@ -91,9 +92,9 @@ export function GraphView(props: GraphProps) {
 }
 
 /** Makes the whole graph one stop of the Tab key, which returns to the button that had the focus. */
-function useTabStop(view: RefObject<HTMLElement>) {
+function useTabStop(view: RefObject<HTMLElement | null>) {
   const [hasFocus, setHasFocus] = useState(false);
-  const last = useRef<HTMLElement>();
+  const last = useRef<HTMLElement>(undefined);
   const onFocusIn = ({ target }: FocusEvent) => {
     setHasFocus(true);
     if (target !== view.current) last.current = target as HTMLElement;
@@ -146,12 +147,12 @@ function useStage(props: GraphProps, width: number, height: number): Stage | und
   }, [scene, width, height, isOpen, rows, selected, query, proposal, layouts, leftOut?.names]);
 }
 
-function Drawing({ stage, view }: { stage: Stage; view: RefObject<HTMLElement> }) {
+function Drawing({ stage, view }: { stage: Stage; view: RefObject<HTMLElement | null> }) {
   const { scene, sheet, wishes, isList } = stage;
   useChanges(stage, view);
   if (isList) return <WaveList stage={stage} />;
   return (
-    <div class="box-sheet" style={{ width: sheet.width, height: sheet.height }}>
+    <div class="box-sheet" style={pixels({ width: sheet.width, height: sheet.height })}>
       <Bands stage={stage} view={view} />
       <OuterLines scene={scene} sheet={sheet} />
       {[...sheet.boxes.values()].map((placed) => (
@@ -165,7 +166,7 @@ function Drawing({ stage, view }: { stage: Stage; view: RefObject<HTMLElement> }
 const sizeOf = ({ widths, height, tiles }: Content) => [...widths.values(), height, ...tiles.map(({ y }) => y)].join();
 
 /** Draws the boxes with changed nodes again, once in a frame. Only a box that needs other room places them all anew. */
-function useChanges(stage: Stage, view: RefObject<HTMLElement>) {
+function useChanges(stage: Stage, view: RefObject<HTMLElement | null>) {
   const { scene, sheet, wishes, painters, again } = stage;
   const follow = useFollowing(view);
   useLayoutEffect(() => {
@@ -201,7 +202,7 @@ function useChanges(stage: Stage, view: RefObject<HTMLElement>) {
 }
 
 /** Returns a function that keeps something that runs, has failed or is proposed in view, until the person scrolls. */
-function useFollowing(view: RefObject<HTMLElement>): () => void {
+function useFollowing(view: RefObject<HTMLElement | null>): () => void {
   const state = useRef<{ isSteered: boolean; followed?: Element | null }>({ isSteered: false }).current;
   useEffect(() => {
     for (const kind of ["wheel", "pointerdown", "keydown"]) {

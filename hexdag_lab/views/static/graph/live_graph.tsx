@@ -39,7 +39,7 @@ export function Graph(props: Props) {
   const scene = useScene(bench, clashing, isDeferred);
   useEffect(() => scene?.setInterrupted(Boolean(bench.isInterrupted)), [scene, bench.isInterrupted]);
   const [query, setQuery] = useState<string>();
-  const searching = useRef<ReturnType<typeof setTimeout>>();
+  const searching = useRef<ReturnType<typeof setTimeout>>(undefined);
   const showProposal = (id: string) => scene?.picture.clashes.some((head) => head.proposal === id) && setClashing(id);
   useEffect(() => void showProposal(proposal), [proposal, Boolean(scene)]);
   useLayoutEffect(() => onClashes?.(scene?.picture.clashes.map((head) => head.proposal ?? "") ?? []), [scene]);

@@ -2,6 +2,7 @@
 
 import type { RefObject } from "preact";
 import { useEffect, useState } from "preact/hooks";
+import { pixels } from "../pixels.ts";
 import { BoxView, type Stage, usePainter } from "./boxes.tsx";
 import { GAP, TOP } from "./layout.ts";
 
@@ -26,7 +27,7 @@ function namesAbove({ scene, sheet }: Stage, { columns }: Band, scrollTop: numbe
   return names.join(", ");
 }
 
-function useScrollTop(view: RefObject<HTMLElement>): number {
+function useScrollTop(view: RefObject<HTMLElement | null>): number {
   const [scrollTop, setScrollTop] = useState(0);
   useEffect(() => {
     const element = view.current;
@@ -38,7 +39,7 @@ function useScrollTop(view: RefObject<HTMLElement>): number {
   return scrollTop;
 }
 
-export function Bands({ stage, view }: { stage: Stage; view: RefObject<HTMLElement> }) {
+export function Bands({ stage, view }: { stage: Stage; view: RefObject<HTMLElement | null> }) {
   const { scene, sheet } = stage;
   const scrollTop = useScrollTop(view);
   usePainter(stage, "waves");
@@ -60,7 +61,7 @@ export function Bands({ stage, view }: { stage: Stage; view: RefObject<HTMLEleme
         const look = [!band.last && "is-new", isRunning && "is-running"].filter(Boolean).join(" ");
         const above = namesAbove(stage, band, scrollTop);
         return (
-          <div class={`box-wave ${look}`} style={{ left: edge(band.columns[0] ?? 0), width: widthOf(band) }}>
+          <div class={`box-wave ${look}`} style={pixels({ left: edge(band.columns[0] ?? 0), width: widthOf(band) })}>
             <span>
               {nameOf(band)}
               {above && <small title={above}>↑ {above}</small>}

@@ -1,6 +1,8 @@
 // One page of a map's items. TanStack Table keeps the columns and their order of sorting; the server sorts the rows.
 
-import { type Column, createTable, functionalUpdate, getCoreRowModel, type Table } from "@tanstack/table-core";
+import { type Column, constructTable, functionalUpdate, type Table } from "@tanstack/table-core";
+import { columnVisibilityFeature, rowSortingFeature, tableFeatures } from "@tanstack/table-core";
+import { storeReactivityBindings } from "@tanstack/table-core/store-reactivity-bindings";
 import { useEffect, useRef } from "preact/hooks";
 import type { ItemColumn, ItemQuery, ItemTablePage, ItemTableRow } from "../messages.d.ts";
 import { count } from "../node/pager.tsx";
@@ -9,17 +11,25 @@ import { useClock } from "../workbench/parts.js";
 import { Change } from "./fields.tsx";
 import { STATES, StateSign } from "./states.tsx";
 
+const features = tableFeatures({
+  coreReactivityFeature: storeReactivityBindings(),
+  columnVisibilityFeature,
+  rowSortingFeature,
+});
+
+type ItemTable = Table<typeof features, ItemTableRow>;
 export type Ask = (change: Partial<ItemQuery>) => void;
-export type GridProps = { page: ItemTablePage; query: ItemQuery; ask: Ask; table: Table<ItemTableRow> };
+export type GridProps = { page: ItemTablePage; query: ItemQuery; ask: Ask; table: ItemTable };
 
 const MIN_CHARACTERS = 12; // of a long text that stay in sight, however many columns there are
 
 export const nounOf = (page: ItemTablePage) => (page.is_queue ? "case" : "item");
 
-export function tableOf(page: ItemTablePage, query: ItemQuery, ask: Ask): Table<ItemTableRow> {
+export function tableOf(page: ItemTablePage, query: ItemQuery, ask: Ask): ItemTable {
   const sorting = query.sort ? [{ id: query.sort, desc: Boolean(query.descending) }] : [];
   const sent = Object.fromEntries(page.columns.map(({ id, is_shown }) => [id, is_shown]));
-  const table = createTable<ItemTableRow>({
+  return constructTable({
+    features,
     data: page.rows,
     columns: [
       { accessorKey: "key", enableHiding: false, sortDescFirst: false },
@@ -29,20 +39,14 @@ export function tableOf(page: ItemTablePage, query: ItemQuery, ask: Ask): Table<
         sortDescFirst: part === "steps" || part === "review",
       })),
     ],
-    getCoreRowModel: getCoreRowModel(),
     manualSorting: true,
     onSortingChange(update) {
       const [order] = functionalUpdate(update, sorting);
       ask({ sort: order?.id ?? "", descending: order?.desc ?? false, first: 0 });
     },
     onColumnVisibilityChange: (update) => ask({ columns: functionalUpdate(update, query.columns ?? {}) }),
-    state: {},
-    onStateChange: () => undefined,
-    renderFallbackValue: "",
+    state: { sorting, columnVisibility: { ...sent, ...query.columns } },
   });
-  const state = { ...table.initialState, sorting, columnVisibility: { ...sent, ...query.columns } };
-  table.setOptions((options) => ({ ...options, state }));
-  return table;
 }
 
 const placeOf = ({ first, query: { search, only, tool, sort, descending } }: ItemTablePage) =>
@@ -136,7 +140,12 @@ function revealOpened(box: HTMLElement | null) {
   box.scrollTop = Math.min(highest, Math.max(box.scrollTop, lowest));
 }
 
-type HeadProps = { column: Column<ItemTableRow> | undefined; text: string; kind: string; empty?: number };
+type HeadProps = {
+  column: Column<typeof features, ItemTableRow> | undefined;
+  text: string;
+  kind: string;
+  empty?: number;
+};
 
 function Head({ column, text, kind, empty = 0 }: HeadProps) {
   const way = column?.getIsSorted();

@@ -43,7 +43,7 @@ function VersionMark({ mark: { x, versions }, run, go }) {
   return html`<button
     type="button"
     class="version"
-    style=${{ left: x }}
+    style=${{ left: `${x}px` }}
     title=${`Look at version ${next.number}, ${clock(next.at)}`}
     onClick=${() => go({ past: isLatest ? null : next.at })}
   >

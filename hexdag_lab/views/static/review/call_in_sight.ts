@@ -8,7 +8,7 @@ const FIRST_CALL = "[data-call] > tr";
 const WHOLE = 0.98; // of a row; rounding may cut off a part of a pixel
 
 /** Keeps a card's buttons below the arguments of its first call. Returns whether those are wholly in sight. */
-export function useCallInSight(card: RefObject<HTMLElement>, id: string | undefined): boolean {
+export function useCallInSight(card: RefObject<HTMLElement | null>, id: string | undefined): boolean {
   const [isInSight, setInSight] = useState(true);
   const [isCovered, setCovered] = useState(false);
   const size = useSize(card);

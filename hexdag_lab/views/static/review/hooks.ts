@@ -25,7 +25,7 @@ export function useAction(acts: CardActs) {
 }
 
 /** Returns the size of an element; undefined before it is first measured. */
-export function useSize(ref: RefObject<Element>): { width: number; height: number } | undefined {
+export function useSize(ref: RefObject<Element | null>): { width: number; height: number } | undefined {
   const [size, setSize] = useState<{ width: number; height: number }>();
   useLayoutEffect(() => {
     const element = ref.current;
@@ -43,7 +43,7 @@ export function useSize(ref: RefObject<Element>): { width: number; height: numbe
 }
 
 /** Returns whether an element has been in sight. */
-export function useSeen(ref: RefObject<Element>, from = false): boolean {
+export function useSeen(ref: RefObject<Element | null>, from = false): boolean {
   const [seen, setSeen] = useState(from);
   useEffect(() => {
     if (seen || !ref.current) return undefined;

@@ -132,9 +132,9 @@ const Arguments = ({ of: { agent, params, inputs }, selected }: { of: Step; sele
 
 type FieldProps = { label: string; name: string; placeholder: string; list?: string; defaultValue?: string };
 
-const Field = ({ label, ...input }: FieldProps) => (
+const Field = ({ label, list, ...input }: FieldProps) => (
   <label>
     {label}
-    <input autocomplete="off" {...input} />
+    {list ? <input autocomplete="off" list={list} {...input} /> : <input autocomplete="off" {...input} />}
   </label>
 );

@@ -79,7 +79,7 @@ function boxesAround(list: HTMLElement | null): HTMLElement[] {
 }
 
 /** While the list holds its place, a graph that grows does not push it down, and a card that shrinks leaves a gap. */
-function usePlace(frame: RefObject<HTMLElement>) {
+function usePlace(frame: RefObject<HTMLElement | null>) {
   const held = useRef<HTMLElement[]>([]);
   const hold = () => {
     held.current = boxesAround(frame.current);

@@ -72,7 +72,7 @@ export function Table<Row>(props: Props<Row>) {
     const next = rows[at + step];
     if (next) select(idOf(next));
   };
-  const gap = (count: number) => rowHeight && <tr aria-hidden="true" style={{ height: count * rowHeight }} />;
+  const gap = (count: number) => rowHeight && <tr aria-hidden="true" style={{ height: `${count * rowHeight}px` }} />;
   return (
     <div
       class={`hx-table ${look}${rowHeight ? " even" : ""}${select ? " selects" : ""}`}
