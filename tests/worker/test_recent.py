@@ -53,6 +53,8 @@ def test_a_result_is_fetched_at_most_once_and_no_reader_changes_it(made_here, sy
         monkeypatch.delattr(os, "memfd_create", raising=False)
     elif system == "has no descriptor left":
         monkeypatch.setattr(os, "memfd_create", lambda *_: os.dup(-1), raising=False)
+        for flag in ("MFD_CLOEXEC", "MFD_ALLOW_SEALING"):  # not every build of Python has them
+            monkeypatch.setattr(os, flag, 0, raising=False)
     results, blobs = roomy(), Blobs()
     kept = attempt(full, params={"value": 7}, durable=True, store=blobs, recent=results if made_here else None).result
     if not made_here:

@@ -6,7 +6,9 @@ Such code has `has_new_prompt`, and is compared with the user's cell by its text
 from __future__ import annotations
 
 import ast
+import dis
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import replace
 from itertools import chain
 
@@ -15,6 +17,7 @@ from hexdag_lab.core.base.safe_text import python_lines
 from hexdag_lab.core.base.secrets import HIDDEN, masked_text
 from hexdag_lab.core.dag.code.display.exported_clients import is_client, runnable_text
 from hexdag_lab.core.dag.code.proposed_text.changes import text_params
+from hexdag_lab.core.dag.code.references import codes_in
 from hexdag_lab.core.dag.code.secrets import masked_code
 from hexdag_lab.core.dag.code.source.definitions import Definition, NodeSource
 from hexdag_lab.core.dag.code.source.text_nodes import full_source, is_text, own_params
@@ -42,6 +45,18 @@ def sentences_of(spec: NodeSpec) -> dict[str, str]:
             is_whole = part.kind == "constant" and len(texts) == 1
             by_place[name if is_whole else f"{name}#{number}"] = text
     return {name: text for name, text in by_place.items() if _may_be_prompt(text)}
+
+
+def folded_strings(spec: NodeSpec) -> set[str]:
+    """Return the strings that a node's bytecode has, but never loads: Python keeps the "a" of "a" + "b" beside "ab"."""
+    source = full_source(spec)
+    folded = set[str]()
+    for part in () if source is None else source.definitions:
+        with suppress(SyntaxError, ValueError):
+            for code in codes_in(compile(runnable_text(part), _PYTHON, "exec")):
+                loaded = [step.argval for step in dis.get_instructions(code) if step.opcode in dis.hasconst]
+                folded |= {value for value in code.co_consts if type(value) is str and value not in loaded}
+    return folded
 
 
 def _may_be_prompt(text: str) -> bool:

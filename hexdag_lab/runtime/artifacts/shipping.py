@@ -239,6 +239,7 @@ class Shipping:
         params = [value for value in spec.params.values() if type(value) is str]
         replaced = {text for value in params for text in (value, *node_prompts.strings_in(value))}
         data = replace_texts(without_key(self.code(spec.blob or "")), texts, replaced)
+        replaced -= node_prompts.folded_strings(spec)
         if not replaced.issuperset(texts):  # the diff would show a change that does not happen, as with "a" + "b"
             fix = "a person has to make it a global constant first"
             raise SchemaError(f"Python has compiled this prompt of {spec.name} into other strings; {fix}")

@@ -304,7 +304,9 @@ def _global_symbols(text: str) -> tuple[list[symtable.Symbol], list[symtable.Sym
     for table in inner_tables:  # grows during the loop
         inner_tables += table.get_children()
     inner_globals = [symbol for table in inner_tables for symbol in table.get_symbols() if _is_global(symbol)]
-    return module_table.get_symbols(), inner_globals
+    # The table also has the x of `[… for x in …]`, and a helper of annotations. Neither is a variable of the text.
+    symbols = (symbol for symbol in module_table.get_symbols() if not symbol.is_comp_iter())
+    return [symbol for symbol in symbols if symbol.get_name() != "__conditional_annotations__"], inner_globals
 
 
 def _assigned_names(symbols: Iterable[symtable.Symbol]) -> frozenset[str]:
@@ -313,7 +315,7 @@ def _assigned_names(symbols: Iterable[symtable.Symbol]) -> frozenset[str]:
 
 def _is_global(symbol: symtable.Symbol) -> bool:
     """Return whether a name in a function is global."""
-    # `is_global` alone is not enough: Python 3.11 mistakes a function named "top" for the module, and calls its
+    # `is_global` alone is not enough: Python mistakes a function named "top" for the module, and calls its
     # local variables global too.
     return symbol.is_declared_global() or (symbol.is_global() and not symbol.is_local())
 

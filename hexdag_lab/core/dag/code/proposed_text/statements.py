@@ -23,7 +23,6 @@ from hexdag_lab.core.dag.code.syntax import (
     global_names,
     has_no_effect,
     is_node,
-    name_nodes,
     names_in,
     parsed,
     root_of,
@@ -188,15 +187,10 @@ def _bound(text: str, node: ast.stmt) -> frozenset[str]:
     """Return all global names that a statement binds, also in a loop or a branch. `node` is the tree of `text`."""
     if isinstance(node, ast.AnnAssign) and node.value is None:  # `x: int` gives x no value
         return frozenset()
-    plainly_bound = frozenset(bound_by(node))
     try:
-        in_symbol_table = names_in(text).bound
+        return names_in(text).bound
     except SyntaxError:  # it parses, but does not compile
-        return plainly_bound
-    # From Python 3.12 on, the symbol table also has the x of `[… for x in …]`, which is not global.
-    targets = [part.target for part in run_at_once(node) if isinstance(part, ast.comprehension)]
-    comprehension_variables = {name.id for name in name_nodes(*targets)} - plainly_bound
-    return in_symbol_table - comprehension_variables
+        return frozenset(bound_by(node))
 
 
 def _name_changed_by(part: ast.AST) -> str:

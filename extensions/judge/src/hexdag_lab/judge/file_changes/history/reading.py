@@ -54,7 +54,8 @@ def _roots_of(path: Path) -> list[Path]:
     roots = [path.parent]
     while (roots[-1] / "__init__.py").exists() and roots[-1].parent != roots[-1]:
         roots.append(roots[-1].parent)
-    entries = (Path(entry).resolve() for entry in sys.path[1:] if entry)  # the first is that of our own program
+    # The first entry is that of our own program. Python's folder is known by the name that it has before any link.
+    entries = (Path(entry).resolve() for entry in sys.path[1:] if entry and not is_library_file(f"{entry}/"))
     project_folders = (
         entry for entry in entries if not is_library_file(f"{entry}/") and not any(entry.glob("*.dist-info"))
     )
