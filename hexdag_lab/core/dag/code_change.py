@@ -16,6 +16,7 @@ from hexdag_lab.core.base.frozen import FrozenDict
 from .changeset import Changeset, Handling
 from .code.identity.function_code import Code
 from .code.identity.reached_names import MOST_NAMES
+from .code.source.capture import source_of_node
 from .code.source.cell_order import same_but_for_order
 from .code.source.pieces import edited_defaults, same_source
 from .code.source.text_nodes import is_text, own_params
@@ -66,6 +67,21 @@ def changed_names(stored: Code, live: Code) -> tuple[str, ...]:
     if not changed and stored.own == live.own and max(len(before), len(now)) < MOST_NAMES:
         return tuple(sorted(before.keys() ^ now.keys()))  # defined or deleted since
     return tuple(sorted(changed))
+
+
+def same_but_for_libraries(stored: NodeSpec, live: NodeSpec) -> bool:
+    """Whether two nodes have the same text, values and options, so that only the releases of libraries can differ."""
+    has_same_options = live.but(code=stored.code).digest == stored.digest
+    if stored.source is None or not has_same_options or stored.code.own != live.code.own:
+        return False
+    source = source_of_node(live)
+    if (stored.source.definitions, stored.source.held) != (source.definitions, source.held):
+        return False
+    # The text does not show data, so their digests have to tell.
+    unseen = [part for part in source.definitions if part.lacks]
+    unseen_names = {name for part in unseen for name in (part.name, f"{part.module}.{part.name}")}
+    changed = changed_names(stored.code, live.code)
+    return bool(changed) and len(stored.code.reached) < MOST_NAMES and unseen_names.isdisjoint(changed)
 
 
 def with_current_code(dag: Dag) -> Dag:

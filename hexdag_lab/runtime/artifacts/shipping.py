@@ -35,7 +35,7 @@ from hexdag_lab.core.dag.code.signature.params import objects_in
 from hexdag_lab.core.dag.code.source.capture import source_of_node
 from hexdag_lab.core.dag.code.source.definitions import NodeSource
 from hexdag_lab.core.dag.code.source.text_nodes import is_text
-from hexdag_lab.core.dag.code_change import reloaded_spec, renewed, same_node
+from hexdag_lab.core.dag.code_change import reloaded_spec, renewed, same_but_for_libraries, same_node
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.kept_code import edited_classes, edits_since, needs_packing, newly_named_globals
 from hexdag_lab.core.dag.node import NodeSpec, all_current, current, live_parts
@@ -413,7 +413,7 @@ class Shipping:
     def runnable(self, spec: NodeSpec) -> str:
         """Return the reference of a node's stored code, or of a copy for this Python if another one has packed it.
 
-        The copy is made from this process's function of the same name. It must have the digest that was approved."""
+        The copy is made from this process's function of the same name. It must be the code that was approved."""
         reference = spec.blob or ""
         if reference not in self._repacked and other_python(self.code(reference)) and (live := _live_twin(spec)):
             self._repacked[reference] = str(self.spec(live).blob)
@@ -524,7 +524,7 @@ def _live_twin(stored: NodeSpec) -> NodeSpec | None:
         return None
     with suppress(HexdagError):  # the name may mean something else by now
         live = reloaded_spec(stored, function)
-        if live.code.known and same_node(stored, live):
+        if live.code.known and (same_node(stored, live) or same_but_for_libraries(stored, live)):
             return live
     return None
 

@@ -6,6 +6,7 @@ from contextlib import contextmanager
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.core.dag.code.identity import content_digest
 from hexdag_lab.pickling import ship
 from tests.tools.desk import until
 
@@ -122,6 +123,39 @@ def test_a_queue_goes_on_with_its_cases(url, define):
         desk.wait(20)
         assert {key: case.results["doubled"] for key, case in desk.cases.items()} == {"T1": 2, "T2": 10}
         assert not desk.inbox()
+
+
+WITH_A_LIBRARY = """
+import numpy as np
+import hexdag_lab as hx
+
+WEIGHTS = np.array([1, 2])
+
+def scaled(number):
+    return int(np.sum(WEIGHTS * number))
+
+@hx.node(each="numbers")
+def total(number):
+    return scaled(number)
+"""
+
+
+@pytest.mark.parametrize("edit", [None, ("[1, 2]", "[1, 3]"), ("* number", "+ number")])
+def test_newer_libraries_are_no_edit_but_other_data_and_helpers_are(url, define, edit):
+    with pytest.MonkeyPatch.context() as then:
+        then.setattr(content_digest, "_release", lambda module: f"{module}==0.1".encode())
+        with old_lab(url) as lab:
+            lab.queue("desk", hx.Dag.of(define(WITH_A_LIBRARY).total)).wait(20)
+    graph = hx.Dag.of(define(WITH_A_LIBRARY.replace(*edit) if edit else WITH_A_LIBRARY).total)
+    with hx.Lab(pool="inline", store=url, owner="dana") as lab:
+        if edit:
+            with pytest.raises(hx.Refused, match=SAID.format("total")):
+                lab.queue("desk", graph)
+            return
+        desk = lab.queue("desk", graph)
+        desk.add({"T1": 5})
+        until(lambda: "T1" in desk.cases and desk.cases["T1"].results)
+        assert desk.cases["T1"].results == {"total": 15}
 
 
 def test_code_that_only_names_installed_functions_loads_on_any_python(url):
