@@ -50,8 +50,9 @@ def specs_hidden_by(state: RunState, change: Changeset, by: str) -> list[NodeSpe
     base, seat = state.version_of(change.base), state.seats.get(by)
     if base is None or change.target is None or seat is None or not seat.human:
         return []
-    edits = ((old.spec, new.spec) for _, old, new in base.dag.entries.diff(change.target.entries) if old and new)
-    return [new for old, new in edits if new.hides_result and not old.hides_result]
+    # No digest has this option, so a diff of the graphs would miss it.
+    hidden = (spec for spec in change.target.nodes.values() if spec.hides_result and spec.name in base.dag)
+    return [spec for spec in hidden if not base.dag.nodes[spec.name].hides_result]
 
 
 def results_hidden(state: RunState, event: ev.ResultsHidden) -> RunState:
