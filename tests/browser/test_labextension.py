@@ -279,7 +279,10 @@ def test_a_card_of_the_side_bar_names_its_run_follows_the_theme_and_keeps_the_li
     side.locator(".wb.dark").wait_for()
     card.get_by_label("Approve only if at most").fill("1")
     card.get_by_role("button", name="Approve").click()
-    assert lab.line("limit") == "limit 1.0"
+    expect(card).to_contain_text("accepts 1 s at most")  # JupyterLab alone takes longer to start
+    card.get_by_label("Approve only if at most").fill("500")
+    card.get_by_role("button", name="Approve").click()
+    assert lab.line("limit") == "limit 500.0"
 
 
 @pytest.mark.slow
