@@ -11,6 +11,8 @@ from typing import Any
 
 from hexdag_lab.core.base.stored_names import present_member, present_module
 
+from .older_python import REPLACEMENTS
+
 _MODULE_LOADER = ("cloudpickle.cloudpickle", "subimport")  #: the function by which a pickle names a whole module
 
 
@@ -20,6 +22,8 @@ class StoredUnpickler(pickle.Unpickler):
     def find_class(self, module: str, name: str) -> Any:
         if (module, name) == _MODULE_LOADER:
             return import_stored
+        if (module, name) in REPLACEMENTS:
+            return REPLACEMENTS[module, name]
         return super().find_class(*present_member(module, name))
 
 

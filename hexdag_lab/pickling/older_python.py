@@ -1,0 +1,53 @@
+"""Opens results that an older Python has pickled together with the user's classes.
+
+Their attributes are plain data. Their methods are bytecode that would crash this Python, so each raises an error
+instead. If the process has defined the class again, that one is used, and nothing of this shows.
+"""
+
+import dataclasses
+from dis import opmap
+from itertools import batched, dropwhile
+from types import CodeType
+from typing import Any, NoReturn
+
+from cloudpickle import cloudpickle as inner
+
+#: What may come before the first RESUME of a function.
+_PREFIXES = {opmap[name] for name in ("COPY_FREE_VARS", "EXTENDED_ARG", "MAKE_CELL", "POP_TOP", "RETURN_GENERATOR")}
+
+
+def _is_of_this_python(bytecode: bytes) -> bool:
+    """A pickle does not name its Python. But older ones have another number for RESUME, or no cache after it."""
+    opcodes = dropwhile(_PREFIXES.__contains__, bytecode[::2])
+    return next(batched(opcodes, 2, strict=False), ()) == (opmap["RESUME"], opmap["CACHE"])
+
+
+def _cannot_run(*arguments: object, **keywords: object) -> NoReturn:
+    # It gets the globals of the function that it replaces, so it can only use builtins.
+    raise RuntimeError("an older Python has stored this code; define its class again, and then read the result again")
+
+
+def _make_code(*parts: Any) -> CodeType:
+    """Like `CodeType`, but bytecode of an older Python is replaced."""
+    bytecode, name, free_variables = parts[6], parts[11], parts[16]
+    if _is_of_this_python(bytecode):
+        return CodeType(*parts)
+    return _cannot_run.__code__.replace(co_name=name, co_freevars=free_variables)
+
+
+def _builtin_type(name: str) -> Any:
+    return _make_code if name == "CodeType" else inner._builtin_type(name)
+
+
+def _class_of(marker: object) -> type:
+    """Return a stand-in for the class of a marker that is now a `sentinel`."""
+    return type("Marker", (), {"__new__": lambda cls: marker})
+
+
+#: By the module and the name that a pickle has.
+REPLACEMENTS: dict[tuple[str, str], Any] = {
+    (inner.__name__, "_builtin_type"): _builtin_type,
+    ("dataclasses", "_MISSING_TYPE"): _class_of(dataclasses.MISSING),
+    ("dataclasses", "_KW_ONLY_TYPE"): _class_of(dataclasses.KW_ONLY),
+    ("dataclasses", "_HAS_DEFAULT_FACTORY_CLASS"): _class_of(vars(dataclasses)["_HAS_DEFAULT_FACTORY"]),
+}
