@@ -96,7 +96,7 @@ def test_mypy_finds_each_mistake_in_a_program_and_nothing_else(tmp_path):
 def test_help_shows_every_parameter_of_a_lab():
     shown = inspect.signature(hx.Lab).parameters
     assert list(shown) == list(inspect.signature(hx.Lab.__init__).parameters)[1:]
-    assert len(shown) == 18
+    assert len(shown) == 19
     assert all(f"\n    {name}: " in inspect.getdoc(hx.Lab) for name in shown)
 
 

@@ -141,7 +141,7 @@ def test_of_a_long_run_the_slider_stops_at_some_moments_and_at_the_last(monkeypa
     with hx.Lab(pool="inline", store="memory://") as lab:
         run = lab.start(hx.Dag.of(first, second))
         run.wait(30)
-        frames, state = report._frames(run.events(), report._Cards("", report._Diffs()), None)
+        frames, state = report._frames(run.events(), report._Cards("", report._Diffs(), None), None)
         assert len(frames) <= 5
         assert frames[-1]["seq"] == run.seq
         assert state == run.feed.state

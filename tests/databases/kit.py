@@ -34,3 +34,9 @@ for sql in {statements!r}:
     except Exception:
         pass
 print("These have", "passed:", passed)"""
+
+
+def engine_for(url, **options):
+    import sqlalchemy
+
+    return sqlalchemy.create_engine(url, poolclass=sqlalchemy.NullPool, **options)

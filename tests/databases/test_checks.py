@@ -4,8 +4,7 @@ import pytest
 
 from tests.agents.llm.computing.kit import APPROVE, COMPUTES, add_reviewer, python
 
-from .kit import MORE, PATIENCE, SHOP, SUM, ask, attempts_at
-from .test_servers import engine_for
+from .kit import MORE, PATIENCE, SHOP, SUM, ask, attempts_at, engine_for
 
 pytestmark = [*COMPUTES, pytest.mark.server, pytest.mark.slow]
 

@@ -6,8 +6,7 @@ import hexdag_lab as hx
 from tests.agents.llm.computing.kit import COMPUTES, add_analyst, python
 from tests.agents.llm.computing.test_readings import code_of, outcome
 
-from .kit import MORE, PATIENCE, SHOP, SUM
-from .test_servers import engine_for
+from .kit import MORE, PATIENCE, SHOP, SUM, engine_for
 
 pytestmark = [*COMPUTES, pytest.mark.server, pytest.mark.slow]
 

@@ -14,7 +14,7 @@ from tests.agents.llm.computing.kit import COMPUTES, add_analyst, python
 from tests.postgres import DRIVERS, PASSWORD, running_postgres
 from tests.runtime.kit import until
 
-from .kit import ANSWER, MORE, PATIENCE, SHOP, TOTAL, ask, attempts_at
+from .kit import ANSWER, MORE, PATIENCE, SHOP, TOTAL, ask, attempts_at, engine_for
 
 pytestmark = [*COMPUTES, pytest.mark.server, pytest.mark.slow]
 
@@ -48,12 +48,6 @@ create view "Odd view" as select unlock();
 create function twice(n int) returns int as 'begin return 2 * n; exception when others then return 0; end'
 language plpgsql;
 """
-
-
-def engine_for(url, **options):
-    import sqlalchemy
-
-    return sqlalchemy.create_engine(url, poolclass=sqlalchemy.NullPool, **options)
 
 
 @pytest.fixture

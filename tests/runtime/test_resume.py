@@ -202,7 +202,7 @@ def test_hooks_see_what_they_have_not_seen_in_order_and_propose_it_once(tmp_path
 
             ran(seen, str(event.seq))
             if event.kind == "RunStarted":
-                return context.change().add_node(hx.NodeSpec("added", bool).after("held"))
+                return context.change().add_node(hx.NodeSpec("added", lambda held: bool(held)))
             if event.kind == "ProposalMade":
                 pass_gate(gate)  # the process ends here
             return None
