@@ -64,8 +64,8 @@ from . import question as question_api
 from . import queue as queue_api
 from . import rules as rules_api
 from .admin import disk
+from .agents import replaced
 from .agents.invitation import Invitation, command_of, invite, seat_guests
-from .agents.replaced import warn_of_old_attempts
 from .agents.seats import seated
 from .connection import followed_by, registry
 from .connection.connect import LeaderOptions
@@ -868,7 +868,7 @@ class Lab:
         for run in unfinished:
             connection.command(run, joins)
             queue_refusals.warn_of_holds(connection.feed(run).state, [agent.id])
-            warn_of_old_attempts(connection.feed(run).state, agent.id)
+            replaced.warn_of_old_attempts(connection.feed(run).state, agent.id)
         experimenters.keep_experimenting(connection)
         if seat.computes:
             rules_api.read_for_new_analyst(connection)

@@ -49,11 +49,10 @@ from hexdag_lab.core.machine.evolve import replayed
 from hexdag_lab.core.machine.execution import pruning
 from hexdag_lab.core.machine.execution.lost_results import lost
 from hexdag_lab.core.machine.execution.run_control import is_idle_queue
-from hexdag_lab.core.machine.explain import diffs, forks, pass_cost
+from hexdag_lab.core.machine.explain import diffs, forks, pass_cost, work
 from hexdag_lab.core.machine.explain import story as story_text
 from hexdag_lab.core.machine.explain.dry_runs import status_text
 from hexdag_lab.core.machine.explain.notes import how_to_steer
-from hexdag_lab.core.machine.explain.work import version_at_end
 from hexdag_lab.core.machine.proposals import other_results, tool_voters
 from hexdag_lab.core.machine.proposals.new_code import without_later_versions
 from hexdag_lab.core.machine.state import RunState, Version
@@ -84,8 +83,8 @@ from hexdag_lab.worker.calls import as_model
 from hexdag_lab.worker.source import SourceText
 
 from . import answers as answer_api
+from . import corrected_keys, file_check, reloading, rules_file, runs, source_change
 from . import deciding as deciding_api
-from . import file_check, rules_file, runs, source_change
 from . import file_support as file_hooks
 from . import inbox as inbox_api
 from . import notes as note_api
@@ -100,12 +99,10 @@ from . import unsupported as number_api
 from .admin import disk, saved_votes
 from .connection.connection import Connection
 from .connection.owner_names import namespaces_of
-from .corrected_keys import with_corrected_keys, with_held_code
 from .inputs import checked_place, inputs_of, path_expressions
 from .kernel import in_cell, public_names
 from .notebook.live_graph import REPEAT_AT_ONCE, LiveGraph, check_other_followers, live_graph_of
 from .queues import refusals as queue_refusals
-from .reloading import reload_change
 from .results import (
     STORED_WITHIN,
     has_all_results,
@@ -576,7 +573,7 @@ class Run:
         queue_refusals.refuse_in_queue(self.state, "items", node)
         if version is not None:
             name = self._known(node, self.version(self._as_version(version)).dag)
-            last = version_at_end(self.state, self._as_version(version), name)
+            last = work.version_at_end(self.state, self._as_version(version), name)
             if last < self.state.version:  # only the journal has the steps of earlier passes
                 commits = (event for event in self.events() if isinstance(event, VersionCommitted))
                 return self.at(next(event.seq for event in commits if event.version > last) - 1).items(name)
@@ -800,7 +797,7 @@ class Run:
         """
         hide_results(self._connection, self.id, [spec_of(fn)])
         state = self.state
-        change = reload_change(self._connection, state, fn, rerun=bool(rerun))
+        change = reloading.reload_change(self._connection, state, fn, rerun=bool(rerun))
         if (spec := spec_of(fn)).name in change.changed:
             for remark in dead_defaults(state.dag.nodes[spec.name], spec):
                 warnings.warn(remark, stacklevel=2)
@@ -1163,8 +1160,8 @@ class Run:
         if getattr(by, "id", by) in (None, connection.owner.id):  # from anybody else, new code would need a review
             state = self.state
             if (graph := live_graph_of(connection, self.id)) is not None:
-                change = with_held_code(state, change, graph.held_code.values(), connection.shipping)
-            change = with_corrected_keys(state, change, connection.shipping)
+                change = corrected_keys.with_held_code(state, change, graph.held_code.values(), connection.shipping)
+            change = corrected_keys.with_corrected_keys(state, change, connection.shipping)
         return self.proposed(by, change, reason, in_reply_to=in_reply_to, title=title)
 
     def rerun(
@@ -1632,7 +1629,7 @@ class Run:
             if isinstance(change, Changeset | Dag):
                 changeset = source_change.changeset_of(self.state, change, self._connection.given.get(self.id))
             else:
-                changeset = reload_change(self._connection, state, change, rerun=False)
+                changeset = reloading.reload_change(self._connection, state, change, rerun=False)
             state = source_change.state_after(state, self._connection.shipping.changeset(changeset))
         warning = ""
         if inputs is not None:

@@ -13,8 +13,8 @@ from hexdag_lab.core.base.encoding import composed
 from hexdag_lab.core.base.errors import NotAllowed, Refused, SchemaError
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.wording import first_few
+from hexdag_lab.core.dag import asked
 from hexdag_lab.core.dag.answer_places import misplaced_node
-from hexdag_lab.core.dag.asked import own_inputs
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.code_change import same_node
 from hexdag_lab.core.dag.dag import Dag
@@ -25,7 +25,7 @@ from hexdag_lab.core.dag.subgraphs import Subgraphs
 from hexdag_lab.core.dag.tasks import MAX_LISTED
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.answers import graph_for_fork
-from hexdag_lab.core.machine.execution.old_inputs import restored_inputs
+from hexdag_lab.core.machine.execution import old_inputs
 from hexdag_lab.core.machine.execution.pruning import to_make_again
 from hexdag_lab.core.machine.notes.older import dated_notes
 from hexdag_lab.core.machine.proposals.new_code import reloads_since
@@ -55,8 +55,8 @@ from hexdag_lab.runtime.journal.run_list import check_not_being_deleted, deletio
 from hexdag_lab.runtime.publish.run_view import has_preview_function
 
 from . import file_check, rules_file, source_change
+from .agents import replaced
 from .agents.invitation import seat_guests, share_catalog
-from .agents.replaced import warn_of_old_attempts
 from .agents.seats import seats_of
 from .connection import pinning
 from .connection.connection import Connection
@@ -217,7 +217,7 @@ def fork(connection: Connection, state: RunState, run_id: str | None) -> str:
         connection,
         graph_for_fork(state, parent).numbered(1),
         run_id=run_id,
-        inputs=restored_inputs(parent, state.inputs, "be forked from there"),
+        inputs=old_inputs.restored_inputs(parent, state.inputs, "be forked from there"),
         schedule=state.schedule,
         policy=state.policy,
         tool_policy=state.tool_policy,
@@ -266,7 +266,7 @@ def _input_keys(state: RunState) -> dict[str, list[str]]:
     """Return the inputs that each name stands for. That of a variable means the value of each question that took it."""
     keys = {name: [name] for name in state.inputs}
     for spec in state.dag.nodes.values():
-        for variable, key in own_inputs(spec).items():
+        for variable, key in asked.own_inputs(spec).items():
             keys.setdefault(variable, []).append(key)
     return keys
 
@@ -384,7 +384,7 @@ def _adopt(connection: Connection, run_id: str, *, hold: bool = False) -> None:
     for seat in () if state.finished else seats:
         if state.seats.get(seat.id) != seat:  # the run had a leader already
             connection.command(run_id, ms.Join(time.time(), seat))
-            warn_of_old_attempts(connection.feed(run_id).state, seat.id)
+            replaced.warn_of_old_attempts(connection.feed(run_id).state, seat.id)
 
 
 def standings(connection: Connection, agents: Iterable[str]) -> dict[str, Standing]:

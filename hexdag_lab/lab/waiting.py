@@ -24,8 +24,7 @@ from hexdag_lab.core.machine.execution.readiness import current_wave
 from hexdag_lab.core.machine.explain.needed import describe_wait, needed_for, rejected_by
 from hexdag_lab.core.machine.explain.why import why
 from hexdag_lab.core.machine.model_calls.cost_guard import open_holds, why_held
-from hexdag_lab.core.machine.proposals import apply_proposal
-from hexdag_lab.core.machine.proposals.answer_reviews import failed_reviewers
+from hexdag_lab.core.machine.proposals import answer_reviews, apply_proposal
 from hexdag_lab.core.machine.questions.questions import awaited_servers, may_answer, unanswered
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
@@ -216,7 +215,7 @@ def told_left(say: Callable[[str], None], leave: str) -> Tell:
 def _would_block(state: RunState, people: str) -> WouldBlock:
     text = f"only a person can decide now ({people}), and this cell would block the kernel until then"
     for proposal in state.open_answers():
-        if agents := failed_reviewers(state, proposal):
+        if agents := answer_reviews.failed_reviewers(state, proposal):
             retry = f"lab.proposal({proposal.id!r}).ask_again() asks again"
             text += f"; {', '.join(agents)} failed to review the answer to {proposal.node}, and {retry}"
     fix = "decide before the next cell (ipykernel 7 handles buttons at any time)" if deaf_in_cells() else "use `await`"

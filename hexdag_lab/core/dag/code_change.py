@@ -13,15 +13,15 @@ from hexdag_lab.core.base.canon import order_of
 from hexdag_lab.core.base.errors import UnboundParameter, UnknownNode, error_with_fix
 from hexdag_lab.core.base.frozen import FrozenDict
 
+from . import kept_answers
 from .changeset import Changeset, Handling
 from .code.identity.function_code import Code
 from .code.identity.reached_names import MOST_NAMES
+from .code.source import cell_order
 from .code.source.capture import source_of_node
-from .code.source.cell_order import same_but_for_order
 from .code.source.pieces import edited_defaults, same_source
 from .code.source.text_nodes import is_text, own_params
 from .dag import Dag
-from .kept_answers import has_other_docstring
 from .keys import under_first_scheme
 from .node import NOT_READ, Node, NodeSpec, all_current, current, spec_of, variant
 from .structure.entry import existing_nodes
@@ -33,10 +33,10 @@ def same_node(stored: NodeSpec, live: NodeSpec) -> bool:
     Approved code that was pulled into the file counts as the same: see `same_source`. So does code whose cells
     ran in another order. An agent's answer is no difference, since no definition has it."""
     if stored.answer is not None and live.answer is None:
-        if has_other_docstring(live, stored):
+        if kept_answers.has_other_docstring(live, stored):
             return False
         stored = stored.with_answer(None)
-    if stored.digest == live.digest or same_source(stored, live) or same_but_for_order(stored, live):
+    if stored.digest == live.digest or same_source(stored, live) or cell_order.same_but_for_order(stored, live):
         return True
     if stored.code.own:
         return False

@@ -21,10 +21,10 @@ from hexdag_lab.core.base.screens import bundle
 from hexdag_lab.core.base.speedups import in_bulk
 from hexdag_lab.core.base.wording import and_more, counted
 
+from . import kept_answers
 from .code.source.text_nodes import is_text, own_params
 from .conflict import Conflict
 from .formats import dag_text
-from .kept_answers import with_answer_of
 from .node import Node, NodeSpec, name_of, part_of, spec_of, variant, with_parts
 from .structure.edit import GraphEdit
 from .structure.entry import Edge, Entry, NodePlace, Specs, downs_of, unbound_params, unknown_node
@@ -331,7 +331,7 @@ class Dag:
             spec = variant(node.spec, old.name, {**own_params(old), **node.spec.params}).with_inputs_of(old)
         else:
             spec = old.but(fn=node, params=own_params(old)) if is_text(old) else old.but(fn=node)
-        spec = with_answer_of(spec, old)
+        spec = kept_answers.with_answer_of(spec, old)
         edit.respec(spec, rewire(spec, self.wires(old.name), edit.has))
         for part in spec.parts():
             if part.name in self and part_of(self.nodes[part.name]) == old.name:

@@ -7,8 +7,8 @@ from typing import Any
 
 from hexdag_lab.core.base.codec import record
 
+from . import checks
 from .caveat import as_findings, caveats_of
-from .checks import CHECKS
 from .digits import rounded_pair
 from .figures import EvidenceFigures
 from .figures import Gain as Gain  # stores and programs name these three here
@@ -90,7 +90,7 @@ class Evidence(EvidenceFigures):
     @property
     def findings(self) -> tuple[Finding, ...]:
         """What all checks of the study and of the change have found, the worst first."""
-        of_figures = (finding for check in CHECKS for finding in check(self))
+        of_figures = (finding for check in checks.CHECKS for finding in check(self))
         return worst_first([*of_figures, *self.recorded_findings])
 
     @property

@@ -9,11 +9,11 @@ from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.base.wording import listed, span
 from hexdag_lab.core.runs.metrics import better
 
+from . import row_text
 from .cost_text import cost_line, price_advice, trade_off
 from .digits import margin_of, rounded_gain, rounded_interval, rounded_pair, rounded_score, rounded_share
 from .figures import EvidenceFigures
 from .finding import Finding, Reader, checklist
-from .row_text import row_lines
 
 MAX_IN_HEADLINE = 3  #: columns
 MAX_NEW_COLUMNS = 8  #: that a line names
@@ -36,7 +36,7 @@ def pass_lines(evidence: EvidenceFigures, *, with_texts: bool = False) -> list[s
         return []
     lines = [cost_of_pass(evidence), trade_off(evidence)]
     if changes.compared:
-        lines += row_lines(changes, with_texts=with_texts)
+        lines += row_text.row_lines(changes, with_texts=with_texts)
     return [line for line in lines if line]
 
 

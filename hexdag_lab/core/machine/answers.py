@@ -9,8 +9,8 @@ from itertools import chain, takewhile
 from hexdag_lab.core.base.canon import canonical
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag import asked
 from hexdag_lab.core.dag.answer import NO_FENCE, CodeAnswer, InputMark
-from hexdag_lab.core.dag.asked import DOTS
 from hexdag_lab.core.dag.code.display import exported_answers
 from hexdag_lab.core.dag.dag import Dag, Entry
 from hexdag_lab.core.dag.node import NodeSpec
@@ -21,10 +21,9 @@ from hexdag_lab.core.runs.inputs import names_no_input, servers_of, shared_input
 from hexdag_lab.core.runs.run import NodeRecord, NodeState
 from hexdag_lab.core.runs.sandbox import Sandbox
 
-from . import assumptions, memos
+from . import assumptions, memos, volatile
 from .proposals import answer_reviews, vote_checks
 from .state import RunState
-from .volatile import asked_at
 
 
 def computes(state: RunState, spec: NodeSpec) -> bool:
@@ -146,7 +145,7 @@ def _named_inputs(state: RunState, entry: Entry) -> dict[str, str]:
     spec, inputs = entry.spec, taken_by_parameter(entry, state.inputs)
     if not spec.input_order:
         return inputs
-    named = {ESCAPED_INPUTS.get(given, given) for given in takewhile(DOTS.__ne__, spec.input_order)}
+    named = {ESCAPED_INPUTS.get(given, given) for given in takewhile(asked.DOTS.__ne__, spec.input_order)}
     return {param: key for param, key in inputs.items() if param in named or key == f"{spec.name}.{param}"}
 
 
@@ -251,7 +250,7 @@ def computation_of(state: RunState, name: str) -> Computation | None:
         refusal=answer_reviews.refusal_among(answers, question_digest(entry), state.nodes[name].notes.texts),
         is_hidden=bool(answer_reviews.hidden_nodes(state, name)),
         sent_back=_sent_back(state, name),
-        asked_at=asked_at(state, name),
+        asked_at=volatile.asked_at(state, name),
         tries_copy=is_untried_copy(state, name) and fitting_answer(state, name) is not None,
         given=opened_inputs(state, name),
         has_server=bool(servers_of(state.dag, name, state.inputs)),
@@ -283,7 +282,7 @@ def _sandbox_for(state: RunState, name: str) -> Sandbox | None:
 def answers_above(state: RunState, name: str) -> tuple[AnswerAbove, ...]:
     """Return the answers whose results a node gets. If it names only some of its inputs, the rest is mere data."""
     entry = state.dag.entries[name]
-    named = set(takewhile(DOTS.__ne__, entry.spec.input_order))
+    named = set(takewhile(asked.DOTS.__ne__, entry.spec.input_order))
     found = []
     for param, up in upstreams_for(entry).items():
         spec = state.dag.nodes[up]

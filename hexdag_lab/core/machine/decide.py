@@ -57,9 +57,8 @@ from .queues.table import is_stage
 from .reuse import reuse
 from .state import RunState
 from .step import Sign, Step, TakesParams, unsigned, without_catalog
-from .steps import reports, waits
+from .steps import replies, reports, waits
 from .steps.inheritance import inherit, learn_of_failed_runs
-from .steps.replies import may_lose_calls
 from .studies import file_data, money, opening, requests, study
 from .trials import checks as voter_checks
 from .trials import reading_queue, trials
@@ -127,7 +126,7 @@ def _handle_in_study(step: Step, message: ms.Message) -> None:
 def _follow_up(step: Step, old_state: RunState, message: ms.Message) -> None:
     """Let each feature react to what a message's handler has changed since `old_state`."""
     # After a message such as the loss of a worker, some model calls will never report their cost. Charge them now.
-    if step.state.ledger.open and may_lose_calls(step, message):
+    if step.state.ledger.open and replies.may_lose_calls(step, message):
         lost_calls.charge_lost(step, message)
     _follow_up_proposals(step, old_state, message)
     # Nodes that wait for a vote or an answer go on if it has come.

@@ -17,6 +17,7 @@ from hexdag_lab.core.evidence.finding import Finding, Option, Reader, not_run, s
 from hexdag_lab.core.runs.metrics import Direction, better
 from hexdag_lab.core.runs.model_errors import ModelErrors
 
+from . import plan_text
 from .plan_parts import (
     CellNames,
     CodeContext,
@@ -31,7 +32,6 @@ from .plan_parts import (
 )
 from .plan_parts import CodePlace as CodePlace  # pickles in stores name these two here
 from .plan_parts import ModelInput as ModelInput
-from .plan_text import finding_rows, format_rows
 
 ColumnRole = Literal["label", "used", "unused", "hidden"]
 
@@ -298,7 +298,7 @@ class FilePlan:
         """Return the plan with all findings that say something.
 
         :meta private:"""
-        return format_rows(*self.rows(reader), *finding_rows(self.findings, reader))
+        return plan_text.format_rows(*self.rows(reader), *plan_text.finding_rows(self.findings, reader))
 
     def to_dict(self) -> dict[str, Any]:
         """Return the plan as plain data, for JSON, without the file's code."""

@@ -37,12 +37,10 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import AS_IN, Proposal, ProposalState
 from hexdag_lab.core.runs.inputs import readers
 from hexdag_lab.core.votes.ballot import OBJECTIONS
-from hexdag_lab.lab import file_check, source_change
+from hexdag_lab.lab import corrected_keys, file_check, reloading, source_change
 from hexdag_lab.lab import proposal as proposal_api
 from hexdag_lab.lab.connection.connection import Connection
-from hexdag_lab.lab.corrected_keys import awaits_retry, with_corrected_keys
 from hexdag_lab.lab.kernel import current_shell, deleted_cells
-from hexdag_lab.lab.reloading import reload_change
 from hexdag_lab.lab.results import STORED_WITHIN, awaited_result, warn_of_outdated, warn_user
 from hexdag_lab.lab.runs import hide_results
 from hexdag_lab.lab.spending import SpendingAnswers
@@ -456,7 +454,7 @@ class LiveGraph(FollowingRun):
         """Propose to run the nodes that were made of one of the notebook's functions again, with its new code."""
         if function not in self.shell.user_ns:
             raise ValueError(f"the notebook no longer defines {function}; run its cell again")
-        change = reload_change(self._connection, self.feed.state, self.shell.user_ns[function], rerun=True)
+        change = reloading.reload_change(self._connection, self.feed.state, self.shell.user_ns[function], rerun=True)
         shipped = self._connection.shipping.changeset(change)
         proposal = proposal_api.submit(
             self._connection, self.run_id, shipped, by=None, reason=f"new code of {function}"
@@ -602,7 +600,11 @@ class LiveGraph(FollowingRun):
         dag = change.target
         if dag is None:
             return {}
-        failed = [name for name in change.changed if name in self.defined and awaits_retry(state, dag.nodes[name])]
+        failed = [
+            name
+            for name in change.changed
+            if name in self.defined and corrected_keys.awaits_retry(state, dag.nodes[name])
+        ]
         unwanted = (name for name in failed if self._wanted.isdisjoint({name, *dag.above(name), *dag.below(name)}))
         return {name: dag.nodes[name] for name in unwanted}
 
@@ -655,7 +657,7 @@ class LiveGraph(FollowingRun):
                 next((p.id for p in mine if not p.terminal), ""),
                 self._connection.shipping.changeset(change),
             )
-            shipped = with_corrected_keys(self.feed.state, shipped, self._connection.shipping)
+            shipped = corrected_keys.with_corrected_keys(self.feed.state, shipped, self._connection.shipping)
             reason = AS_IN + notebook
             made = proposal_api.submit(
                 self._connection, self.run_id, shipped, by=owner, reason=reason, in_reply_to=reply, notebook=notebook

@@ -16,7 +16,7 @@ from typing import IO, NamedTuple, cast
 
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.events import AnyEvent
-from hexdag_lab.core.machine.steps.replies import ROUTINE
+from hexdag_lab.core.machine.steps import replies
 
 RECENT = 2048  #: events that always stay in memory
 PAGE = 256  #: events that are moved together
@@ -75,10 +75,10 @@ class EventPages:
 
     def _may_move(self, event: AnyEvent | _EventPage) -> bool:
         if not self._is_of_queue:
-            return isinstance(event, ROUTINE)
+            return isinstance(event, replies.ROUTINE)
         if isinstance(event, ev.ProposalMade):
             return event.proposal.call is not None  # a change has functions, which may not be picklable
-        return isinstance(event, (ROUTINE, _OF_QUEUES))
+        return isinstance(event, (replies.ROUTINE, _OF_QUEUES))
 
     def _move_out(self, positions: range) -> None:
         """Compresses the movable events at `positions` into the file, and keeps only their place in memory."""

@@ -19,7 +19,7 @@ from weakref import ref
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.machine.events import AnyEvent, FilesMarked
 from hexdag_lab.core.machine.evolve import evolve
-from hexdag_lab.core.machine.execution.changed_files import new_marks
+from hexdag_lab.core.machine.execution import changed_files
 from hexdag_lab.core.machine.messages import MarkFiles
 from hexdag_lab.core.machine.queues.table import is_stage
 from hexdag_lab.core.machine.state import RunState
@@ -297,7 +297,7 @@ class Feed:
 
 def with_marks(state: RunState, marks: FileMarks) -> RunState:
     """Return a state as it would be with these marks in its journal."""
-    missing_marks = new_marks(state, MarkFiles(state.at, marks)) if marks else None
+    missing_marks = changed_files.new_marks(state, MarkFiles(state.at, marks)) if marks else None
     return evolve(state, FilesMarked(state.seq, state.at, missing_marks)) if missing_marks else state
 
 

@@ -19,12 +19,12 @@ from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.wording import counted, natural
 from hexdag_lab.core.dag import diff as dag_diff
+from hexdag_lab.core.dag import shown_tasks
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.code.display import text_diff
 from hexdag_lab.core.dag.conflict import Conflict
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import NodeSpec
-from hexdag_lab.core.dag.shown_tasks import shown_params
 from hexdag_lab.core.evidence import change_outcome
 from hexdag_lab.core.evidence import evidence as evidence_records
 from hexdag_lab.core.machine.explain import conversation as proposal_thread
@@ -968,4 +968,4 @@ def settings_of(view: RunView, name: str, *, defaults: bool = True) -> dict[str,
     """Return the values of a node's parameters by dotted names: defaults, given values and inputs of the run."""
     entry = view.dag.entries[name]
     usual = defaults_of(entry) if defaults and entry.spec.code.defaults else {}
-    return flat(usual | shown_params(entry.spec) | inputs_of(entry, view._inputs))
+    return flat(usual | shown_tasks.shown_params(entry.spec) | inputs_of(entry, view._inputs))

@@ -30,7 +30,7 @@ from hexdag_lab.core.runs.model_calls import ASSUMED_RATES, advise_price
 from hexdag_lab.core.runs.run import RunStatus
 from hexdag_lab.core.votes.agent import LAB
 
-from .case_costs import increase_for_queue, lacks_money_to_begin
+from . import case_costs
 from .limits import counts_dollars, describe_amount, money_for_reviews, wanted
 
 ASKER = LAB  #: the proposer of such requests: the run itself
@@ -60,7 +60,7 @@ def watch(step: Step) -> None:
         return
     if state.status is not RunStatus.RUNNING or not state.limited:
         return
-    is_short = step.exceeds_budget or _has_refused_calls(state) or lacks_money_to_begin(state)
+    is_short = step.exceeds_budget or _has_refused_calls(state) or case_costs.lacks_money_to_begin(state)
     lacks = _lacks(state, budget, step.at, is_short)
     if lacks.empty:
         missed_reviews.ask_unpaid_reviewers(step)
@@ -90,7 +90,9 @@ def _lacks(state: RunState, limits: Budget, at: float, short: bool) -> Budget:
     lacks = wanted(state).beyond(limits) if short else Budget()
     cost = lacks.cost
     if cost and state.queue is not None and limits.cost is not None:
-        cost = _round_up(increase_for_queue(state, cost + estimates.money_for_remaining_items(state), limits.cost))
+        cost = _round_up(
+            case_costs.increase_for_queue(state, cost + estimates.money_for_remaining_items(state), limits.cost)
+        )
     elif cost and _has_refused_calls(state):
         cost = _round_up(cost + estimates.money_for_remaining_items(state))
     return Budget(seconds, cost, lacks.nodes)

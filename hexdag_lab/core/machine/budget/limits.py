@@ -15,7 +15,7 @@ from hexdag_lab.core.machine.state import RunState, declares_cost
 from hexdag_lab.core.runs.budget import Budget
 from hexdag_lab.core.runs.run import SETTLED, NodeRecord
 
-from .case_costs import money_for_next_case, promised_to_cases
+from . import case_costs
 from .item_costs import remaining_cost
 
 
@@ -56,7 +56,7 @@ class Purse:
             if rec.submitted and not rec.is_under_way:
                 self.promised += state.dag.entries[name].spec.cost
                 self._nodes += not rec.started
-        self._cost = state.paid_of_budget + state.ledger.held + self.promised + promised_to_cases(state)
+        self._cost = state.paid_of_budget + state.ledger.held + self.promised + case_costs.promised_to_cases(state)
 
     def takes(self, spec: NodeSpec, rec: NodeRecord) -> bool:
         """Whether another attempt fits in; if so, it is spoken for."""
@@ -82,7 +82,7 @@ def purse(state: RunState) -> Purse | None:
 
 def wanted(state: RunState) -> Budget:
     """The money and nodes that the run will have used when all remaining nodes have run once."""
-    cost = state.paid_of_budget + estimates.money_for_refused(state) + money_for_next_case(state)
+    cost = state.paid_of_budget + estimates.money_for_refused(state) + case_costs.money_for_next_case(state)
     cost += money_for_reviews(state)
     nodes = state.begun
     for name, rec in state.nodes.items():

@@ -9,7 +9,7 @@ from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.base.wording import counted, first_few
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.machine.steps.unmarked_tools import MAX_NAMED
+from hexdag_lab.core.machine.steps import unmarked_tools
 from hexdag_lab.core.runs.run import SETTLED, RunStatus
 from hexdag_lab.core.runs.steps import StepKind
 from hexdag_lab.core.runs.surroundings import RunNotice
@@ -45,9 +45,9 @@ def dry_run_note(state: RunState, node: str = "") -> str:
     sentences = [DRY_RUN]
     nodes = [name for name in state.steps.nodes if name in state.dag and node in ("", name)]
     if unmarked := sorted({tool for name in nodes for tool in state.steps.of_node(name).unmarked}):
-        sentences.append(f"Tools without @hx.tool really run: {first_few(unmarked, MAX_NAMED)}.")
+        sentences.append(f"Tools without @hx.tool really run: {first_few(unmarked, unmarked_tools.MAX_NAMED)}.")
     if state.dry_run.allow:
-        sentences.append(f"Requests to {first_few(state.dry_run.allow, MAX_NAMED)} are really sent.")
+        sentences.append(f"Requests to {first_few(state.dry_run.allow, unmarked_tools.MAX_NAMED)} are really sent.")
     # Such an item would listen in the maps below too.
     if listening := max((rec.items.listening for name, rec in state.nodes.items() if node in ("", name)), default=0):
         sentences.append(f"{counted(listening, 'item')} would listen for a message; receive(dry_run=…) gives one.")
@@ -88,9 +88,8 @@ def repeat_notices(state: RunState, events: Iterable[ev.Event]) -> Iterator[RunN
         if isinstance(event, ev.VersionCommitted) and state.queue is not None:
             continue  # it restarts no case
         if isinstance(event, ev.VersionCommitted) and (again := _restarted_actors(state, event)):
-            text = (
-                f"this edit runs {first_few(again, MAX_NAMED)} again, and an action that differs may act a second time"
-            )
+            names = first_few(again, unmarked_tools.MAX_NAMED)
+            text = f"this edit runs {names} again, and an action that differs may act a second time"
             yield RunNotice(f"{state.run} acts after an edit", f"{text}. {USE_A_DRY_RUN}")
         elif isinstance(event, ev.StepReached) and event.step.kind == "action" and not event.replays:
             earlier = steps.earlier_actions.get(event.step.digest)

@@ -11,8 +11,8 @@ from collections.abc import Iterable, Iterator
 from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.base.wording import counted, listed, natural
 from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.steps import note_restarts
 from hexdag_lab.core.machine.steps.evolve_steps import has_ended
-from hexdag_lab.core.machine.steps.note_restarts import actions_at_stake, has_had_effects, keeps_actions
 from hexdag_lab.core.machine.steps.record import StepEntry
 from hexdag_lab.core.runs.result_metrics import is_hidden
 from hexdag_lab.core.runs.run import SETTLED, NodeState
@@ -121,13 +121,15 @@ def risks_of_note(state: RunState, node: str) -> list[str]:
     """Say which nodes a note for `node` may make repeat their effects, or end without their actions."""
     nodes = sorted(_nodes_that_follow(state, node), key=natural)
     risks = []
-    if repeating := [name for name in nodes if has_had_effects(state, name)]:
+    if repeating := [name for name in nodes if note_restarts.has_had_effects(state, name)]:
         names = listed(repeating, most=MAX_NAMED)
         risks.append(f"The lab will ask before it runs {names} again, because that repeats effects.")
     actors = [
-        name for name in nodes if name in state.steps.actors and not (name == node and keeps_actions(state, node))
+        name
+        for name in nodes
+        if name in state.steps.actors and not (name == node and note_restarts.keeps_actions(state, node))
     ]
-    tools_by_node = {name: _tools_text(actions_at_stake(state, name)) for name in actors}
+    tools_by_node = {name: _tools_text(note_restarts.actions_at_stake(state, name)) for name in actors}
     if calls := [f"{name} has called {tools}" for name, tools in tools_by_node.items() if tools]:
         risks.append(f"{listed(calls, most=MAX_NAMED)}. A note undoes nothing, but the new result may leave that out.")
     return list(map(safe_line, risks))
@@ -140,4 +142,4 @@ def _nodes_that_follow(state: RunState, node: str) -> set[str]:
     if not cleanups:
         return nodes
     undone = state.dag.above(*cleanups) & state.dag.above(*nodes)
-    return nodes | {name for name in undone if has_had_effects(state, name)}
+    return nodes | {name for name in undone if note_restarts.has_had_effects(state, name)}

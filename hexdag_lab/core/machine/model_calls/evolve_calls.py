@@ -12,8 +12,8 @@ from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.budget.item_limit import charge_item, forget_case, forget_maps
 from hexdag_lab.core.machine.queues.table import leased_case
 from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.steps import unmarked_tools
 from hexdag_lab.core.machine.steps.passes import ScopePass
-from hexdag_lab.core.machine.steps.unmarked_tools import note_sub_agents, note_unmarked
 from hexdag_lab.core.machine.trials import evolve_record
 from hexdag_lab.core.runs.agent_calls import Usage, call_of_receipt, receipt_of_call
 from hexdag_lab.core.runs.attempt_kind import AttemptKind
@@ -199,9 +199,10 @@ def _note_step(state: RunState, call: CallReservation, receipt: CallReceipt, ori
         scope = scope.after_result(call.step, at, receipt.seconds, has_rivals=has_rivals)
     state = current.stored(scope)
     if receipt.sub_agents:
-        state = state._replace(steps=note_sub_agents(state.steps, source.node, receipt.sub_agents))
-    asked = current.scope.progress.asked_tools
-    return state._replace(steps=note_unmarked(state.steps, source.node, asked, state.seq + 1)) if asked else state
+        state = state._replace(steps=unmarked_tools.note_sub_agents(state.steps, source.node, receipt.sub_agents))
+    if asked := current.scope.progress.asked_tools:
+        state = state._replace(steps=unmarked_tools.note_unmarked(state.steps, source.node, asked, state.seq + 1))
+    return state
 
 
 def add_to_pass(state: RunState, source: CallSource, receipt: CallReceipt, times: int = 1) -> RunState:

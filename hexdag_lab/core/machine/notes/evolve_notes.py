@@ -12,9 +12,8 @@ from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.execution.readiness import recount_upstreams, with_downs
 from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.steps import kept_answers, note_restarts
 from hexdag_lab.core.machine.steps.evolve_restarts import noted_without_conversation, only_noted, restart_kinds
-from hexdag_lab.core.machine.steps.kept_answers import keeps_answer_at_restart
-from hexdag_lab.core.machine.steps.note_restarts import actions_at_stake, keeps_actions, loses_conversation
 from hexdag_lab.core.runs.notes import Looks, NodeNotes, TakenAction
 from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.core.runs.steps import call_text
@@ -32,7 +31,7 @@ def _notes_read(state: RunState, e: ev.NotesRead) -> RunState:
 
 def _for_restart(notes: NodeNotes, before: RunState, node: str) -> NodeNotes:
     """Return the record for a node that starts again to read a note."""
-    return notes.after_last_look() if keeps_answer_at_restart(before, node) else notes.before_last_look()
+    return notes.after_last_look() if kept_answers.keeps_answer_at_restart(before, node) else notes.before_last_look()
 
 
 def _note_missed(state: RunState, e: ev.NoteMissed) -> RunState:
@@ -112,13 +111,13 @@ def _version_committed(before: RunState, state: RunState, e: ev.VersionCommitted
 
 def _actions_to_tell(state: RunState, node: str) -> tuple[TakenAction, ...]:
     """Return what an `LLMAgent` has done in the conversation that a note ends, and what it was told of in it."""
-    if not keeps_actions(state, node):
+    if not note_restarts.keeps_actions(state, node):
         return ()
     notes = state.nodes[node].notes
     told_actions = () if notes.is_outdated else notes.actions
-    entries = sorted(actions_at_stake(state, node), key=lambda entry: entry.seq)
+    entries = sorted(note_restarts.actions_at_stake(state, node), key=lambda entry: entry.seq)
     # Recordings of a plain task whose note was removed have a prompt without results.
-    tells_results = loses_conversation(state, node)
+    tells_results = note_restarts.loses_conversation(state, node)
     actions = {(action.scope, action.call): action for action in told_actions}
     for entry in entries:
         if entry.state == "done" and entry.outcome is not None:

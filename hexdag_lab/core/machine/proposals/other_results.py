@@ -14,7 +14,7 @@ from hexdag_lab.core.dag.changeset import FROM_SCRATCH, Changeset, Handling, Rer
 from hexdag_lab.core.dag.notes import NoteChange
 from hexdag_lab.core.dag.reloads import undoing
 from hexdag_lab.core.machine import hiding
-from hexdag_lab.core.machine.execution.old_inputs import restored_inputs
+from hexdag_lab.core.machine.execution import old_inputs
 from hexdag_lab.core.machine.execution.pruning import is_pruned, needs_pruned, to_make_again
 from hexdag_lab.core.machine.state import RunState, Version
 from hexdag_lab.core.proposals.proposal import Proposal
@@ -165,7 +165,7 @@ def reverted(state: RunState, number: int) -> Changeset:
         there = f"it has versions 1 to {state.version}" if state.version > 1 else "it has only one version"
         raise Refused(f"run {state.run} cannot go back to v{number}: {there}", rule="version", fix="see run.versions")
     version = state.versions[number - 1]
-    inputs = restored_inputs(state, version.inputs, f"go back to v{number}")
+    inputs = old_inputs.restored_inputs(state, version.inputs, f"go back to v{number}")
     change = replace(Changeset.between(state.dag, version.dag), inputs=differing(state.inputs, inputs))
     change = replace(change, notes=_notes_back_to(state, version))
     pruned = to_make_again(version.dag, version.nodes, (name for name, rec in version.nodes.items() if is_pruned(rec)))

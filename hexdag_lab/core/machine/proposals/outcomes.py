@@ -18,14 +18,7 @@ from hexdag_lab.core.evidence import digits
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.budget.item_costs import charged_cost
-from hexdag_lab.core.machine.explain.work import (
-    affected_in,
-    current_results,
-    ended_in,
-    objective_in,
-    records_in,
-    scored_in,
-)
+from hexdag_lab.core.machine.explain import work
 from hexdag_lab.core.machine.queues import watches
 from hexdag_lab.core.machine.state import RunState, Version
 from hexdag_lab.core.machine.step import Step
@@ -50,7 +43,7 @@ class ObjectiveOutcome(NamedTuple):
 
 def reaches_objective(state: RunState, change: Changeset, effect: Effect) -> bool:
     """Whether a change can make the objective of a run worse. One that only adds candidates cannot."""
-    dag, objective = state.dag, objective_in(state, state.dag)
+    dag, objective = state.dag, work.objective_in(state, state.dag)
     touched = {name for name in (*change.touches, *effect.verbs()) if name in dag}
     judges = () if objective is None else objective.nodes
     return any(dag.nodes[name].metric or name in judges for name in touched | dag.below(*touched))
@@ -70,22 +63,22 @@ def measured(state: RunState, proposal: Proposal) -> ObjectiveOutcome | None:
 
 def _by_run_objective(state: RunState, number: int) -> ObjectiveOutcome | None:
     """Whether version `number` kept or improved the run's objective; None if the version before it had no score."""
-    dag, earlier = state.versions[number - 1].dag, records_in(state, number - 1)
-    old = objective_in(state, state.versions[number - 2].dag, number, records=earlier)
+    dag, earlier = state.versions[number - 1].dag, work.records_in(state, number - 1)
+    old = work.objective_in(state, state.versions[number - 2].dag, number, records=earlier)
     if old is None:
         return None
     metric = old.metric
     before = _values({name: earlier[name] for name in old.nodes}, metric)
     if (was := old.top(before)) is None:
         return None
-    new = objective_in(state, dag, number, records=scored_in(state, number))
+    new = work.objective_in(state, dag, number, records=work.scored_in(state, number))
     if new is None or (new.metric, new.best) != (metric, old.best):
         return ObjectiveOutcome(None)
-    affected = new.nodes & affected_in(state, number)
-    ended = ended_in(state, number, affected)
+    affected = new.nodes & work.affected_in(state, number)
+    ended = work.ended_in(state, number, affected)
     if not ended.done:
         return ObjectiveOutcome(None)
-    made = _values(current_results(dag, records_in(state, number), ended), metric)
+    made = _values(work.current_results(dag, work.records_in(state, number), ended), metric)
     now = new.top({**{name: found for name, found in before.items() if name not in affected}, **made})
     if now is not None and (new.key(now) <= new.key(was) or isclose(now, was)):
         return ObjectiveOutcome(True, _went(metric, was, now))

@@ -13,11 +13,10 @@ from hexdag_lab.core.proposals.proposal import ProposalState
 from hexdag_lab.core.runs.run import SETTLED, NodeState
 from hexdag_lab.core.runs.steps import StepOutcome
 
+from . import changed_agents, unmarked_tools
 from . import reworded as reworded_calls
-from .changed_agents import latest_answer
 from .passes import ScopePass
 from .record import MAX_EARLIER_ACTIONS, PassProgress, ScopeRecord, StepEntry, StepRecord
-from .unmarked_tools import after_announcement, after_receive, note_marked
 
 _NO_TOOLS = ("question", "receive", "refused")
 
@@ -45,7 +44,7 @@ def _step_reached(state: RunState, e: ev.StepReached) -> RunState:
         scope = _with_vote(scope, entry)
         steps = steps.with_vote(entry)
     if e.step.kind not in _NO_TOOLS:
-        steps = note_marked(steps, e.node, e.step.name)
+        steps = unmarked_tools.note_marked(steps, e.node, e.step.name)
     if e.diverges:
         scope = scope._replace(diverged_in=scope.pass_id)
     steps = steps.with_scope(e.node, e.step.place.scope, scope)
@@ -58,7 +57,7 @@ def scope_after(current: ScopePass, entry: StepEntry, *, is_new: bool) -> ScopeR
     """Return the record of a scope whose pass has reached a step."""
     scope = _with_step(_without_retried(current, entry), entry, is_new=is_new)
     if entry.intent.kind == "receive":
-        return scope._replace(progress=after_receive(scope.progress))
+        return scope._replace(progress=unmarked_tools.after_receive(scope.progress))
     if entry.intent.kind in _NO_TOOLS:
         return scope
     if entry.state not in ("waiting", "running"):
@@ -67,7 +66,7 @@ def scope_after(current: ScopePass, entry: StepEntry, *, is_new: bool) -> ScopeR
             scope = scope.after_replay(entry.key, has_rivals=has_rivals)
         else:  # people have decided it
             scope = scope.after_result(entry.key, entry.at, 0.0, has_rivals=has_rivals)
-    return scope._replace(progress=after_announcement(scope.progress, entry.intent.name))
+    return scope._replace(progress=unmarked_tools.after_announcement(scope.progress, entry.intent.name))
 
 
 def _with_vote(scope: ScopeRecord, entry: StepEntry) -> ScopeRecord:
@@ -148,7 +147,7 @@ def _entry_of(current: ScopePass, e: ev.StepReached) -> StepEntry:
         seq=e.seq,
         at=e.at,
         repeats=e.repeats,
-        answer=latest_answer(current) if e.step.looks else "",
+        answer=changed_agents.latest_answer(current) if e.step.looks else "",
     )
     if not e.replays:
         return entry
@@ -281,7 +280,8 @@ def _steps_dropped(state: RunState, e: ev.StepsDropped) -> RunState:
 
 
 def _call_skipped(state: RunState, e: ev.CallSkipped) -> RunState:
-    steps = note_marked(state.steps, e.node, e.tool)  # or a tool that has taken no step would pass for unmarked
+    # Otherwise a tool that has taken no step would pass for unmarked.
+    steps = unmarked_tools.note_marked(state.steps, e.node, e.tool)
     scope = steps.scope(e.node, e.place.scope)
     scope = scope._replace(progress=scope.progress._replace(skipped=scope.progress.skipped.updated({e.step: e.cause})))
     if e.cause == "failure":

@@ -19,13 +19,11 @@ from hexdag_lab.core.runs.steps import StepOutcome, Wake
 from hexdag_lab.core.runs.worker import WorkerState
 
 from . import announced as announced_steps
-from . import noes, skipped_calls
+from . import kept_answers, noes, replies, skipped_calls
 from .evolve_steps import has_ended
-from .kept_answers import keeps_answer
 from .passes import has_caller, restart_ahead
 from .record import StepEntry
 from .replay_rules import RULES, UNCHANGED
-from .replies import ROUTINE
 
 _DECISIONS = (ev.ProposalApplied, ev.ProposalRejected, ev.ProposalExpired, ev.ProposalWithdrawn, ev.ProposalSuperseded)
 
@@ -42,7 +40,7 @@ def follow_up(step: Step, before: RunState, m: ms.Message) -> None:
         )
     if not (step.state.steps.waits or before.ledger.refused or before.ledger.holds or before.steps.given_up):
         return
-    events = [event for event in step.events if not isinstance(event, ROUTINE)]
+    events = [event for event in step.events if not isinstance(event, replies.ROUTINE)]
     if not events:
         return
     steps = step.state.steps
@@ -87,7 +85,7 @@ def _restart_noted(step: Step) -> None:
     if step.state.waiters and any(isinstance(event, ev.VersionCommitted | ev.NodeSuspended) for event in step.events):
         for question in step.state.open_questions():  # some have ended their attempts
             rec = step.record(question.node)
-            if rec is None or rec.waits_for != question.id or keeps_answer(step.state, question.node):
+            if rec is None or rec.waits_for != question.id or kept_answers.keeps_answer(step.state, question.node):
                 continue
             if has_missed_note(step.state, question.node):
                 start_again(step, question.node, "it was waiting for a person")
@@ -101,7 +99,7 @@ def _restart_noted(step: Step) -> None:
         waiting = steps.waiting_in(node)
         if not any(entry.pass_id[:2] == (rec.fence, rec.repeats) for entry in waiting):  # it is still replaying
             continue
-        if keeps_answer(step.state, node):
+        if kept_answers.keeps_answer(step.state, node):
             skipped_calls.skip_waiting_calls(step, node)
         elif node not in steps.running.values():  # that action would be left half done
             start_again(step, node, "it was waiting for a person")

@@ -2,3 +2,7 @@
 
 Begin with `definitions`, the stored form. `capture` makes it from a function.
 """
+
+from hexdag_lab.core.base.lazy_modules import load_on_use
+
+load_on_use(__name__)

@@ -56,7 +56,7 @@ from hexdag_lab.core.dag.code.syntax import (
 )
 from hexdag_lab.core.dag.node import NodeSpec, live_parts
 
-from .agent_objects import functions_inside, is_agent_object, is_only_def, own_statements, settings_of
+from . import agent_objects
 from .definitions import Definition, DefinitionKind, GlobalName, HeldValue, NodeSource, import_of, needed
 from .held_values import held_values
 from .literals import Literals, described
@@ -228,7 +228,7 @@ class Capture:
             return self._write(module_of(self._walk.root), item, "", binds=False).lacks not in ([], [SECRET])
 
         is_users_code = _is_code(value) and self.is_users(as_written(value))
-        return not is_users_code and is_agent_object(value, is_incomplete)
+        return not is_users_code and agent_objects.is_agent_object(value, is_incomplete)
 
     def set_by_main(self, definitions: Iterable[Definition]) -> list[GlobalName]:
         """Return the places of those values in other modules that the notebook or script has assigned or changed."""
@@ -615,7 +615,7 @@ class _StatementCapture(Capture):
                 continue
             if part.lacks.startswith(MODEL_CLIENT):  # those of a real client are no part of the code
                 yield from held_values(part.name, value, self)
-            for path, setting in settings_of(value, lambda inner: id(inner) in defined):
+            for path, setting in agent_objects.settings_of(value, lambda inner: id(inner) in defined):
                 text = self.held_text(path.rpartition(".")[2], setting)
                 yield HeldValue(part.name, path, text or "...")
 
@@ -648,15 +648,15 @@ class _StatementCapture(Capture):
                 return import_of(module, name, origin=home)
             return Definition(module, name, kind="constant", text=f"{name} = {made_as}", uses=(home,))
         left_out = {variable for owner, variable in self._walk.reading.left_out if owner == module}
-        recipe = own_statements(Recipes(history, left_out, is_made_again=self._is_agent_object), name)
-        for tool, source in self._tools_in(value) if is_only_def(recipe) else ():
+        recipe = agent_objects.own_statements(Recipes(history, left_out, is_made_again=self._is_agent_object), name)
+        for tool, source in self._tools_in(value) if agent_objects.is_only_def(recipe) else ():
             if tool.__code__.co_name == name:  # its own text still has its comments
                 uses = tuple(self._bind_used(module, tool, source, self._values_used_by(tool, source)))
                 return _written_definition(home, tool, source, uses)
         return self._client(module, name, recipe, is_pickled=True)
 
     def _tools_in(self, value: Any) -> list[tuple[FunctionType, DefinitionSource]]:
-        functions = functions_inside(value, self._walk.reading, self.is_users)
+        functions = agent_objects.functions_inside(value, self._walk.reading, self.is_users)
         return [(function, source) for function in functions if (source := definition_of(function))]
 
 
