@@ -21,6 +21,7 @@ from hexdag_lab.testing.endpoint import ScriptedEndpoint
 from hexdag_lab.views.session import user_session
 from hexdag_lab.views.session.user_session import Identity, UserSession
 from hexdag_lab.views.session.workbench import PAGES
+from tests.agents.llm.computing.assuming import assume
 from tests.cli.conftest import Shell
 from tests.runtime.kit import until
 from tests.views.screens import Screen
@@ -49,6 +50,7 @@ ACTED = (
     ev.CaseEnded,
     ev.CaseRated,
 )
+SUCCESSES = ("", "inline has stopped.", "It is proposed as r/p2.")
 NO_RIGHT = re.compile(r"may not|may no longer|is not one of this study's|only a person|not signed in|token is missing")
 
 
@@ -189,8 +191,8 @@ def busy_lab(store: str, verb: str) -> Iterator[tuple[hx.Lab, hx.Run]]:
                     flag_by_all(study.submit(params={"fit": {"depth": 2}}).wait(30))
                 elif verb in ("stop-experiment", "stop_experiment"):
                     study.submit(code={"fit": "def fit(load):\n    import time\n    time.sleep(600)\n"})
-        elif verb in ("ask_again", "ask-again"):
-            run = unreviewed_run(lab)
+        elif verb in ("ask_again", "ask-again", "decide"):
+            run = assuming_run(lab) if verb == "decide" else unreviewed_run(lab)
         elif verb == "items":
             double = hx.NodeSpec("double", lambda number: 2 * number, each="numbers")
             run = lab.start(hx.Dag.of(double), {"numbers": [1]}, run_id="r")
@@ -237,6 +239,16 @@ def unreviewed_run(lab: hx.Lab) -> hx.Run:
         lab.add_agent(hx.LLMAgent("analyst", model="scripted", url=endpoint.url, python=True, sandbox=False))
         run = lab.start(hx.Dag.of(hx.task("analyst", "How many?")), run_id="r")
         until(lambda: any(proposal.ballots for proposal in run.state.open_answers()), "the failed review", 120)
+    return run
+
+
+def assuming_run(lab: hx.Lab) -> hx.Run:
+    """Its answer has an assumption about refunds."""
+    with ScriptedEndpoint(assume) as endpoint:
+        lab.add_agent(hx.LLMAgent("analyst", model="scripted", url=endpoint.url, python=True))
+        task = hx.task("analyst", "Take <10>", name="revenue")
+        run = lab.start(hx.Dag.of(task), inputs={"sales": 0}, run_id="r", policy="solo")
+        run.wait(120)
     return run
 
 
@@ -321,6 +333,7 @@ ON_A_PAGE: dict[str, list[dict[str, Any]]] = {
     "tell": [{"agent": "planner", "text": "hello"}],
     "send_note": [{"node": "broken", "text": "try harder"}],
     "remove_note": [{"node": "broken", "text": "try harder"}],
+    "decide": [{"name": "refunds", "option": "subtracted"}],
     "answer": [ANSWER],
     "rate": [{"key": "T0", "value": "good"}],
     "case": [{"verb": "cancel", "key": "T1"}],
@@ -522,7 +535,7 @@ def test_each_role_can_do_what_the_table_says_and_nothing_else(
                 acted = acted or progress_of_studies(run) != studies
                 done = acted or bool(drained) or (draft is not None and not draft.conflicts)
                 assert done == (allowed[caller] and not looks), f"{caller}: {told}"
-                assert told in ("", "inline has stopped.") if allowed[caller] else NO_RIGHT.search(told), (caller, told)
+                assert told in SUCCESSES if allowed[caller] else NO_RIGHT.search(told), (caller, told)
 
 
 def test_the_newest_seat_counts_on_a_dashboard_that_knows_only_the_journal(tmp_path: Path) -> None:

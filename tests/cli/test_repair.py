@@ -17,7 +17,9 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.blobs import FileBlobs
 from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.dag.code_change import reloaded_spec
 from hexdag_lab.core.machine.events import CaseEnded, JournalRepaired
+from hexdag_lab.runtime.artifacts import shipping
 from hexdag_lab.runtime.artifacts.shipping import Shipping
 from hexdag_lab.runtime.journal import hash_chain, store_schema
 from hexdag_lab.runtime.journal.audit import audited
@@ -39,7 +41,6 @@ CASES = {
     "rivals": ["a1"],  # two proposals
     "worked": ["a1", "c1", "d1", "b1"],  # an add amid the commits of a leader
 }
-runs_the_stored_code = pytest.mark.skipif(sys.version_info[:2] != (3, 11), reason="the stage was stored by Python 3.11")
 
 
 @pytest.fixture(autouse=True)
@@ -75,10 +76,14 @@ def test_no_case_is_lost_and_the_audit_passes(shell, home, queue):
         assert list(lab.open_run(queue).cases) == CASES[queue]
 
 
-@runs_the_stored_code
 @pytest.mark.filterwarnings("ignore:this lab lacks the settings")  # they described the machine
 @pytest.mark.parametrize("queue", ["desk", "twice", "worked"])
-def test_the_queue_goes_on_and_runs_each_case_once(shell, home, queue):
+def test_the_queue_goes_on_and_runs_each_case_once(shell, home, queue, monkeypatch):
+    def solve(ticket, sign):
+        return ticket["text"].upper() + sign
+
+    # Python 3.11 has stored this stage without its text, so the lab cannot see that it is the same.
+    monkeypatch.setattr(shipping, "_live_twin", lambda stored: reloaded_spec(stored, solve))
     shell("repair", queue)
     with open_lab(home) as lab:
         desk = lab.queue(queue)
@@ -161,7 +166,6 @@ def test_health_names_it_instead_of_a_missing_leader(shell):
 
 @pytest.mark.slow
 @pytest.mark.process
-@runs_the_stored_code
 def test_up_names_it_and_the_advice_leads_to_a_working_queue(shell, home):
     service = shell.start("up", "--pool", "inline")
     said = next(line for line in service.stdout if "run desk cannot be resumed" in line)

@@ -12,6 +12,7 @@ import hexdag_lab as hx
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.base.serial import loads
 from hexdag_lab.lab.lab import connection_of
+from hexdag_lab.runtime.pools.dask import worker_commands
 from hexdag_lab.runtime.pools.dask.worker_commands import GraphVersions
 from hexdag_lab.worker.versions import OVER
 from tests.runtime.kit import open_gate, pass_gate, until
@@ -109,15 +110,14 @@ def test_who_asks_after_the_end_is_told_so(published: GraphVersions, metadata: M
 
 
 def test_a_run_that_ends_while_a_version_is_written_leaves_nothing(
-    published: GraphVersions, metadata: Metadata
+    published: GraphVersions, metadata: Metadata, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async def ends() -> None:
-        asking = asyncio.create_task(published.show("run", 3))
-        await asyncio.sleep(0)
+    def ends_meanwhile(change: object) -> bytes:
         published.end("run")
-        await asking
+        return b"{}"
 
-    asyncio.run(ends())
+    monkeypatch.setattr(worker_commands, "dumps", ends_meanwhile)
+    asyncio.run(published.show("run", 3))
     assert metadata.written == []
 
 
