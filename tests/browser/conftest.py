@@ -140,9 +140,9 @@ class Serving:
         return f"http://127.0.0.1:{self.server.port}/"
 
     def close(self) -> None:
+        self.server.stop()  # first, because Bokeh cleans up on the server's loop
         self.server.io_loop.add_callback(self.server.io_loop.stop)
         self.thread.join(20)
-        self.server.stop()
 
 
 Start = Callable[..., "Process"]
