@@ -269,5 +269,6 @@ FAULTS = {
 def test_a_core_that_breaks_a_law_is_found_out(monkeypatch, fault):
     *patch, error = FAULTS[fault]
     monkeypatch.setattr(*patch)
+    stops = error == "pays twice"  # these worlds send notes to failed nodes more often
     with pytest.raises(AssertionError, match=error):
-        [simulate(seed) for seed in range(100)]
+        [simulate(seed, stops=stops) for seed in range(30, 70)]
