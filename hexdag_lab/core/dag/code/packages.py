@@ -68,12 +68,14 @@ def installed_release(package: str) -> str:
     """Return the version of an installed package without loading it; the hash of its file if it has no metadata."""
     from importlib import metadata  # slow to load
 
-    with suppress(metadata.PackageNotFoundError, ValueError):
+    with suppress(metadata.PackageNotFoundError, metadata.MetadataNotFound, ValueError):
         return metadata.version(package) or ""
     # It may be distributed under another name, as sklearn is, or by several distributions.
-    versions = {
-        distribution.version or "" for distribution in metadata.distributions() if _provides(distribution, package)
-    }
+    versions = set[str]()
+    for distribution in metadata.distributions():
+        with suppress(metadata.MetadataNotFound):
+            if _provides(distribution, package):
+                versions.add(distribution.version or "")
     if versions:
         return " ".join(sorted(versions))
     spec = spec_of_module(package)

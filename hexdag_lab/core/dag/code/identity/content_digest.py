@@ -346,7 +346,7 @@ def _release(module: str) -> bytes:
 
         try:
             version = metadata.version(package)
-        except metadata.PackageNotFoundError, ValueError:
+        except metadata.PackageNotFoundError, metadata.MetadataNotFound, ValueError:
             version = ""
     return f"{module}=={version}".encode()
 
