@@ -16,7 +16,7 @@ from .conftest import PHONE, Serving
 
 pytestmark = [*COMPUTES, pytest.mark.slow, pytest.mark.timeout(300)]
 LONG = TOTAL.replace("    return", "".join(f"    step_{number} = {number}\n" for number in range(90)) + "    return")
-WORDS = "**Many.** <img src=x onerror=alert(1)> ![a](http://example.invalid/a.png)"
+WORDS = "**Many.** <img src=x onerror=alert()> ![a](http://example.invalid/a.png)"
 
 
 def start(lab, server, **options):

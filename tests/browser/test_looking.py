@@ -96,7 +96,8 @@ def test_one_key_approves_and_the_card_folds_to_a_line(desk: Desk, pages: Pages)
     p = run.propose(hx.Changeset.on(run.dag).add_node(report.after("fit")), by="critic")
     page = desk.open(pages, run)
     tab(page, "Discussion")
-    approve_button(page).wait_for()
+    page.get_by_role("tab", name="Discussion", selected=True).wait_for()  # the graph's tab has the button too
+    approve_button(page).click(trial=True)  # waits until it is in place and enabled
     page.keyboard.press("a")
     shows(page, "Applied by dana")
     assert approve_button(page).count() == 0

@@ -75,5 +75,5 @@ def test_the_form_for_a_note_names_the_nodes_that_may_repeat_effects_or_leave_ou
         page.locator('[data-node="refund"]').click()
         page.get_by_role("button", name="Tell it…").click()
         risks = page.locator(".node-notes form .warn")
-        expect(risks).to_contain_text(["may run newsletter again", "refund has called pay"])
+        expect(risks).to_contain_text(["will ask before it runs newsletter again", "refund has called pay"])
     assert pages.errors == []
