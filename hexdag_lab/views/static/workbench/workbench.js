@@ -166,7 +166,7 @@ function Pages({ bench, View }) {
   return html`<nav aria-label="Pages" hidden=${Boolean(me.pages)}>${pages.map((page) => html`<button type="button" key=${page} aria-current=${(place.page === "Review" ? "Decide" : place.page) === page ? "page" : undefined}
       aria-label=${page === "Decide" && nav?.waiting > 0 ? `${page}, ${nav.waiting} waiting` : page} onClick=${() => go({ page })}>
       <${Icon} name=${page} size=${20} />${page}${page === "Decide" && nav?.waiting > 0 && html`<b class="badge">${nav.waiting}</b>`}</button>`)}
-      <small class="dim" title=${`Saved data survives ${me.survives}.`}>${me.who}${signOut}</small></nav>
+      <small class="dim" title=${`Saved data survives ${me.survives}.`}><span>${me.who}</span>${signOut}</small></nav>
     <div class="shown">${note}${me.pages && html`<p class="dim signed-in">${me.who}${signOut && " ·"}${signOut}</p>`}${place.page === "Run" ? html`<${RunOrFile} bench=${bench} parts=${parts} />` : place.page === "Compare" && hasVersions ? html`<${CompareFile} key=${place.file} of=${history} bench=${bench} ours=${place.run && data?.one && compareOurs()} />` : data?.none === true ? html`<main class="page"><h2>${place.page}</h2>${place.file ? html`<${Empty}>${WITHOUT_RUN[place.page]}<//>` : html`<${NoRuns} />`}</main>` : data ? shown[place.page]() : loading}</div>`;
 }
 
