@@ -50,6 +50,16 @@ def home(tmp_path):
     return tmp_path / ".hexdag"
 
 
+def solve(ticket, sign):
+    return ticket["text"].upper() + sign
+
+
+@pytest.fixture
+def same_stage(monkeypatch):
+    """Python 3.11 has stored the stage without its text, so the lab cannot see that `solve` is the same."""
+    monkeypatch.setattr(shipping, "_live_twin", lambda stored: reloaded_spec(stored, solve))
+
+
 def open_lab(home, **options):
     return hx.Lab(pool="inline", store=f"sqlite:///{home}/lab.db", owner="dana", **options)
 
@@ -78,12 +88,7 @@ def test_no_case_is_lost_and_the_audit_passes(shell, home, queue):
 
 @pytest.mark.filterwarnings("ignore:this lab lacks the settings")  # they described the machine
 @pytest.mark.parametrize("queue", ["desk", "twice", "worked"])
-def test_the_queue_goes_on_and_runs_each_case_once(shell, home, queue, monkeypatch):
-    def solve(ticket, sign):
-        return ticket["text"].upper() + sign
-
-    # Python 3.11 has stored this stage without its text, so the lab cannot see that it is the same.
-    monkeypatch.setattr(shipping, "_live_twin", lambda stored: reloaded_spec(stored, solve))
+def test_the_queue_goes_on_and_runs_each_case_once(shell, home, queue, same_stage):
     shell("repair", queue)
     with open_lab(home) as lab:
         desk = lab.queue(queue)
@@ -166,15 +171,21 @@ def test_health_names_it_instead_of_a_missing_leader(shell):
 
 @pytest.mark.slow
 @pytest.mark.process
-def test_up_names_it_and_the_advice_leads_to_a_working_queue(shell, home):
+def test_up_names_it_and_the_advice_leads_to_a_working_queue(shell, home, same_stage):
     service = shell.start("up", "--pool", "inline")
     said = next(line for line in service.stdout if "run desk cannot be resumed" in line)
     assert "hexdag-lab repair desk" in said
     assert "hexdag-lab down" in shell("repair", "desk", code=2)
     shell("down")
     shell("repair", "desk")
+    with open_lab(home) as lab:  # `up` cannot run the code of Python 3.11, so store it again
+        desk = lab.queue("desk")
+        desk.reload(solve).vote("dana", "approve")
+        desk.wait(PATIENCE)
     shell.start("up", "--pool", "inline")
-    shell.shows("5 done", "health", "desk")
+    (home.parent / "new.csv").write_text("id,text,customer\nz1,where is z1?,z\n")
+    shell("add", "desk", str(home.parent / "new.csv"), "--key", "id", "--by", "dana")
+    shell.shows("6 done", "health", "desk")
 
 
 @pytest.mark.slow

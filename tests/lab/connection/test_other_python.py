@@ -125,6 +125,21 @@ def test_a_queue_goes_on_with_its_cases(url, define):
         assert not desk.inbox()
 
 
+def test_after_a_reload_a_queue_goes_on_under_a_leader_without_its_functions(url, define):
+    with old_lab(url) as lab:
+        lab.queue("desk", hx.Dag.of(define(PIPELINE).doubled)).wait(20)
+    doubled = define(PIPELINE).doubled
+    with hx.Lab(pool="inline", store=url, owner="dana") as lab:
+        proposal = lab.queue("desk").reload(doubled)
+        proposal.vote("dana", "approve")
+        assert proposal.wait(20) == "APPLIED"
+    define("")
+    with hx.Lab(pool="inline", store=url, owner="dana") as lab:
+        desk = lab.queue("desk")
+        desk.add({"T1": 4})
+        assert dict(desk.wait(20)["doubled"]) == {"T1": 8}
+
+
 WITH_A_LIBRARY = """
 import numpy as np
 import hexdag_lab as hx
