@@ -265,19 +265,25 @@ def test_a_notebook_shares_settings_from_any_thread_and_is_warned_at_the_end_of_
     def output():
         import sklearn
 
-        return [sklearn.get_config()["transform_output"], rng.random()]
+        return sklearn.get_config()["transform_output"]
 
-    rng = np.random.default_rng(7)
+    def unfinished():
+        raise AssertionError("it must not run")
+
+    refund = hx.tool(unfinished, dry_run=unfinished)
     shell = SimpleNamespace(events=EventManager(None, available_events))
     monkeypatch.setattr("hexdag_lab.lab.connection.shared_surroundings.current_shell", lambda: shell)
     with hx.Lab(workers=1, store="memory://", owner="notebook") as lab, ThreadPoolExecutor(1) as timer:
         with sklearn.config_context(transform_output="pandas"):
             shell.events.trigger("post_run_cell", None)
             run = timer.submit(lab.start, hx.Dag.of(hx.node(output))).result()
+        assert run.wait(60)["output"] == "pandas"
+        timer.submit(lab.start, hx.Dag.of(hx.node(lambda: refund(), name="solve")), dry_run=True).result()
         with warnings.catch_warnings(record=True, action="always") as caught:
             until(
-                lambda: shell.events.trigger("post_run_cell", None) or any("`rng`" in str(w.message) for w in caught),
+                lambda: (
+                    shell.events.trigger("post_run_cell", None) or any("dry_run=" in str(w.message) for w in caught)
+                ),
                 60,
             )
-        assert run.wait(60)["output"][0] == "pandas"
     assert shell.events.callbacks["post_run_cell"] == []

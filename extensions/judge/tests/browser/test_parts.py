@@ -60,5 +60,6 @@ def test_she_unticks_a_part_and_a_no_that_leaves_nothing_is_final(tmp_path: Path
         page.get_by_role("group", name="Column c").get_by_role("button", name="No").click()
         page.get_by_text("no part is left without c").wait_for()
         page.get_by_role("button", name="Propose again").click()
+        page.get_by_role("button", name="Propose it as your own?").click()
         page.get_by_text("which dana does not know when predicting").wait_for()
         assert (study.run.state.version, pages.errors) == (1, [])
