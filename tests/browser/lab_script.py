@@ -39,7 +39,8 @@ def main(nodes: int = 9, owner: str = "", file: str = "") -> None:
         run = lab.start(hx.Dag.of(*specs))
         change = hx.Changeset.on(run.dag).add_node(hx.NodeSpec("extra", work, params={"seconds": 0.5}).after("n1"))
         p = run.propose(change, by="critic", reason="<b>one more look</b> at n1")
-        dispute(lab, run)
+        if not lab.drafts():  # a second start finds the draft of the first
+            dispute(lab, run)
         print("ready", run.id, p.id, flush=True)
         run.wait(120)
         cast = [(ballot.voter, ballot.via) for ballot in p.tally.ballots]

@@ -12,7 +12,8 @@ from pathlib import Path
 import pytest
 
 import hexdag_lab as hx
-from tests.tools.desk import ME, lines
+from hexdag_lab.core.machine.queues.troubles import describe_load_failures
+from tests.tools.desk import ME, lines, until
 from tests.tools.providers import Provider
 from tests.tools.teams import BIND, OWN_PACKAGE, REFUND, TEAMS, answer, use_bytes_as_tokens
 from tests.worker.notebook_cells import new_notebook
@@ -104,10 +105,10 @@ def test_a_session_that_a_cell_has_bound_is_named_and_reaches_a_worker_through_s
     team = TEAMS["own_package"]
     skip_without_libraries(team)
     with hx.Lab(store="memory://", workers=1, owner=ME) as lab:
-        with pytest.warns(UserWarning, match="SessionLocal"):  # noqa: PT031
-            unbound = lab.queue("unbound", dag_of(cells, team))
-            unbound.add({"T1": TICKETS["T1"]})
-            unbound.wait_for_inbox(PATIENCE)
+        unbound = lab.queue("unbound", dag_of(cells, team))
+        unbound.add({"T1": TICKETS["T1"]})
+        until(lambda: "`SessionLocal` of the module" in describe_load_failures(unbound.state))
+        unbound.pause()
         cells(BIND)
         desk = lab.queue("desk", dag_of(cells, team._replace(options="setup=bind")))
         desk.add({"T0": "O-0 is broken"})

@@ -163,7 +163,7 @@ class Client:
         if process.stdin is not None:
             process.stdin.close()
         try:
-            async with asyncio.timeout(5):  # on Python 3.11, wait_for can swallow the cancellation of `watch`
+            async with asyncio.timeout(5):
                 await process.wait()
         except TimeoutError:
             process.kill()
