@@ -13,7 +13,7 @@ from hexdag_lab.core.base.errors import HexdagError, NotAllowed, Refused, Schema
 from hexdag_lab.core.base.limits import large_graph
 from hexdag_lab.core.dag.answer import GOAL_TASK
 from hexdag_lab.core.dag.dag import Dag, unbound_params
-from hexdag_lab.core.dag.formats import untyped
+from hexdag_lab.core.dag.formats.untyped import argument, fitted
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.tasks import is_task, task, why_task_lacks
 from hexdag_lab.core.dag.wiring import MANY
@@ -141,9 +141,9 @@ def _read_input(dag: Dag, key: str, text: str) -> Any:
     takers = {name: free for name in dag for free in _free(dag, name) if dag.nodes[name].input_for(free) == key}
     if dot:
         takers = {node: param}
-    value, param = untyped.argument(text), param if dot else key
+    value, param = argument(text), param if dot else key
     found = {name: _fitted_to(dag.nodes[name], free, value) for name, free in takers.items() if name in dag}
-    first, *others = found.values() or untyped.fitted({param: value}, None, "no node").values()
+    first, *others = found.values() or fitted({param: value}, None, "no node").values()
     if any((type(other), other) != (type(first), first) for other in others):
         said = ", ".join(f"--input {name}.{param}=… ({type(value).__name__})" for name, value in found.items())
         raise SchemaError(f"{key}={text} is not the same for all nodes that take it; give it to each: {said}")
@@ -152,7 +152,7 @@ def _read_input(dag: Dag, key: str, text: str) -> Any:
 
 def _fitted_to(spec: NodeSpec, param: str, value: Any) -> Any:
     annotated = None if param == spec.each else spec.fn  # a map's annotation is that of one item
-    return untyped.fitted({param: value}, annotated, spec.name)[param]
+    return fitted({param: value}, annotated, spec.name)[param]
 
 
 def _free(dag: Dag, node: str) -> set[str]:

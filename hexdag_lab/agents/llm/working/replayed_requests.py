@@ -18,7 +18,7 @@ from fractions import Fraction
 from hashlib import sha256
 from typing import Any
 
-from pydantic_ai.messages import (
+from pydantic_ai.messages import (  # type: ignore[deprecated]  # stored conversations have `RetryPromptPart`
     ModelMessage,
     ModelMessagesTypeAdapter,
     ModelResponse,

@@ -2,7 +2,3 @@
 
 Begin with `dag_text`, which reads and writes a whole graph.
 """
-
-from hexdag_lab.core.base.lazy_modules import load_on_use
-
-load_on_use(__name__)

@@ -25,8 +25,8 @@ from hexdag_lab.core.dag.node import CALLBACKS, NOT_READ, NodeSpec, spec_of
 from hexdag_lab.core.dag.tasks import task
 from hexdag_lab.core.dag.wiring import Wire
 
-from . import untyped
 from .spec_data import Fit, code_to_data, spec_from_data, spec_to_data
+from .untyped import Written, fitted, tagged
 
 MAX_NAMES = 8  #: names that an error lists
 SCHEMA = 1  #: of the text; a new optional field does not change it, because older releases refuse unknown fields
@@ -142,7 +142,7 @@ class _Operations:
 
     def fit(self, params: dict[str, Any], code: Code, node: str) -> dict[str, Any]:
         """Parameters converted to the types that the function of a node takes."""
-        return untyped.fitted(params, self.find(code, node, node).fn, node)
+        return fitted(params, self.find(code, node, node).fn, node)
 
     def complete(self, spec: NodeSpec) -> NodeSpec:
         """A spec with its functions from the catalog."""
@@ -161,7 +161,7 @@ class _Operations:
 
 
 def _fit_alone(params: dict[str, Any], _: Code, node: str) -> dict[str, Any]:
-    return untyped.fitted(params, None, node)
+    return fitted(params, None, node)
 
 
 _TEXT_FIELDS = frozenset(
@@ -182,10 +182,8 @@ def _typed_fields(data: Any, key: str = "") -> Any:
         return [_typed_fields(item, key) for item in data]
     if isinstance(data, dict):
         params = "params" if "code" in data else None  # only of a node: the data of code has a list of that name
-        return {
-            name: untyped.tagged(item) if name == params else _typed_fields(item, name) for name, item in data.items()
-        }
-    if not isinstance(data, untyped.Written):
+        return {name: tagged(item) if name == params else _typed_fields(item, name) for name, item in data.items()}
+    if not isinstance(data, Written):
         return data
     if key in _TEXT_FIELDS and data.value is not None:
         return data.text
@@ -230,15 +228,13 @@ def _text(source: object) -> str:
 
 
 def from_json(text: str | bytes, catalog: Mapping[str, Any] | None = None) -> Parts:
-    ambiguous: list[
-        untyped.Written
-    ] = []  # numbers that Python writes in another way, such as 3.10, which may be a version
+    ambiguous: list[Written] = []  # numbers that Python writes in another way, such as 3.10, which may be a version
 
     def number(text: str) -> Any:
         value = _finite(text)
         if repr(value) == text:
             return value
-        ambiguous.append(untyped.Written(text, value))
+        ambiguous.append(Written(text, value))
         return ambiguous[-1]
 
     try:
