@@ -16,9 +16,8 @@ import pytest
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.evolve import evolve
-from hexdag_lab.core.machine.notes import evolve_notes
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.machine.steps import waits
+from hexdag_lab.core.machine.steps import kept_answers
 from hexdag_lab.core.machine.steps.passes import short_digest
 from hexdag_lab.core.runs.model_calls import CallIntent, CallReceipt
 from hexdag_lab.core.runs.steps import StepEnd, StepIntent
@@ -189,7 +188,7 @@ def test_calls_are_skipped_for_each_cause():
 
 @pytest.mark.slow
 def test_a_core_that_takes_an_answer_back_is_found_out(monkeypatch):
-    monkeypatch.setattr(waits, "keeps_answer", lambda state, node: False)
-    monkeypatch.setattr(evolve_notes, "keeps_answer_at_restart", lambda state, node: False)
+    monkeypatch.setattr(kept_answers, "keeps_answer", lambda state, node: False)
+    monkeypatch.setattr(kept_answers, "keeps_answer_at_restart", lambda state, node: False)
     with pytest.raises(AssertionError, match="forgets"):
         [simulate(seed) for seed in range(20)]

@@ -55,6 +55,7 @@ def folded_strings(spec: NodeSpec) -> set[str]:
         with suppress(SyntaxError, ValueError):
             for code in codes_in(compile(runnable_text(part), _PYTHON, "exec")):
                 loaded = [step.argval for step in dis.get_instructions(code) if step.opcode in dis.hasconst]
+                loaded += [item for value in loaded if type(value) in (tuple, frozenset) for item in value]  # defaults
                 folded |= {value for value in code.co_consts if type(value) is str and value not in loaded}
     return folded
 
