@@ -17,7 +17,6 @@ import os
 import zipfile
 import zlib
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from compression.zstd import ZstdError
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -40,8 +39,6 @@ _WHAT = "hexdag-lab run"
 _STAMP = (1980, 1, 1, 0, 0, 0)  # a fixed time, so that equal contents give equal files
 MOST_ROWS, MOST_BYTES = 500, 256 * 1024  #: per commit of an import
 FIX = "use another copy of the file, or export the run again: hexdag-lab export RUN FILE"
-#: What a damaged archive raises. One changed byte can name another compression.
-_DAMAGE = (zipfile.BadZipFile, zlib.error, ZstdError, EOFError)
 
 
 class Moved(NamedTuple):
@@ -180,13 +177,15 @@ def reading(path: Path) -> Iterator[zipfile.ZipFile]:
     """Open an exported file. Whatever is wrong with it raises `SchemaError`."""
     try:
         with zipfile.ZipFile(path) as archive:
+            if any(part.compress_type not in (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED) for part in archive.infolist()):
+                raise zipfile.BadZipFile("a part names an unknown compression")  # each has errors of its own
             _check_sizes(archive)
             yield archive
     except SchemaError as error:
         raise SchemaError(f"{path}: {error}") from error
     except FileNotFoundError as error:
         raise SchemaError(f"{path} does not exist") from error
-    except (*_DAMAGE, OSError, ValueError, LookupError, TypeError) as error:
+    except (zipfile.BadZipFile, zlib.error, EOFError, OSError, ValueError, LookupError, TypeError) as error:
         raise SchemaError(f"{path} is not an exported run, or is damaged: {error}; {FIX}") from error
     except (NotImplementedError, RuntimeError, RecursionError) as error:  # zipfile raises these for damaged headers
         raise SchemaError(f"{path} is damaged: {error}; {FIX}") from error
@@ -248,7 +247,7 @@ def _part(archive: zipfile.ZipFile, name: str, wanted: str) -> bytes:
         data = archive.read(name)
     except KeyError:
         raise SchemaError(f"its part {name} is missing; {FIX}") from None
-    except _DAMAGE as error:
+    except (zipfile.BadZipFile, zlib.error, EOFError) as error:
         raise SchemaError(f"its part {name} is damaged: {error}; {FIX}") from error
     if hashlib.sha256(data).hexdigest() != wanted:
         raise SchemaError(f"its part {name} does not match its digest; {FIX}")
