@@ -251,6 +251,7 @@ def test_a_core_that_forgets_such_actions_is_found_out(monkeypatch):
 
 
 @pytest.mark.slow
+@pytest.mark.timeout(400)  # twenty worlds, unless this process has them already
 def test_notes_come_too_late_in_each_way():
     events = [event for seed in range(20) for event in outcome(seed).events]
     reasons = Counter(event.why for event in events if isinstance(event, ev.NoteMissed))
