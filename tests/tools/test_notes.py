@@ -279,6 +279,26 @@ def test_a_note_runs_all_items_of_a_map_again(any_lab, book):
     assert lines(book) == ["1", "2", "3"]
 
 
+def test_a_note_reaches_the_items_of_a_map_that_is_between_two_attempts(lab, book):
+    @hx.node(each="rows", concurrency=1)
+    def work(rows, book):
+        pay(book, rows)
+        seen = notes()
+        if rows == 1:
+            stop_at(book)
+        return [rows, *seen]
+
+    run = start(lab, work, rows=[1, 2, 3], book=book)
+    wait_at(book)
+    run.pause()
+    open_gate(book)
+    until(lambda: not run.state.nodes["work"].submitted)
+    steer(run, "A")
+    run.resume()
+    assert result(run) == [[1, "A"], [2, "A"], [3, "A"]]
+    assert lines(book) == ["1", "2", "3"]
+
+
 @pytest.mark.parametrize("each", [None, "rows"])
 def test_a_node_with_notes_is_not_cached(lab, book, each):
     @hx.node(cache=True, each=each)

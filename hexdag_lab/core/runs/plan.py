@@ -250,6 +250,8 @@ class _Planner:
                     self._restart(name)
                 else:
                     self._rerun(name)
+            elif changeset.notes[name].added and _is_map_between_attempts(record, spec):
+                self._restart(name)  # or its items would get the notes of the earlier attempt once more
 
     def plan_dependents(self, cleanups: Iterable[str]) -> None:
         """Restart or rerun the nodes below reopened nodes, and the nodes whose work a clean-up has undone.
@@ -400,6 +402,13 @@ def _must_start_again_for_notes(record: NodeRecord, change: NoteChange, spec: No
     if _at_work(record):  # any other node finds the new note when it next looks at its notes
         return spec.each is not None or _begins_to_run_answer(record, spec)
     return record.state in (NodeState.SUCCEEDED, NodeState.FAILED) or (record.declined and record.notes.own.reached > 0)
+
+
+def _is_map_between_attempts(record: NodeRecord, spec: NodeSpec) -> bool:
+    """Whether a map has looked at its notes, and waits to go on, as after a pause, a crash or before a retry."""
+    if spec.each is None or record.state not in (NodeState.WAITING, NodeState.READY):
+        return False
+    return record.notes.own.made > 0 and not record.notes.is_outdated
 
 
 def _begins_to_run_answer(record: NodeRecord, spec: NodeSpec) -> bool:
