@@ -350,6 +350,8 @@ def _submitted_record(state: RunState, name: str, fence: int) -> NodeRecord:
     earlier_starts: tuple[int, ...] = ()
     if record.fence:  # with a fence of 0, the node was never submitted
         earlier_starts = (*record.earlier, record.begun)[-REMEMBERED:]
+        if spec.each is None and record.items.total is not None:  # it was a map, which was edited while it ran
+            record = record._replace(items=record.items.uncounted())
     return record._replace(
         submitted=True,
         fence=fence,
