@@ -128,7 +128,8 @@ def audit_items(events: Iterable[ev.AnyEvent], notes: BatchNotes) -> Iterator[st
     for event in events:
         match event:
             case ev.VersionCommitted():
-                may_forget.update(event.restarted, event.rerun, event.changeset.nodes, event.changeset.results)
+                change = event.changeset
+                may_forget.update(event.restarted, event.rerun, change.nodes, change.results, change.notes)
             case ev.NodeMoved(afresh=True):
                 may_forget.add(event.node)
             case ev.ItemsReported(report=ItemReport(total=int()) as first):

@@ -292,7 +292,9 @@ class World:
         if after is not state and (wrong := violations(after)):
             raise SimulationFailure("; ".join(wrong))
         is_late_outcome = all(isinstance(event, StepEnded) for event in made)
-        if state.resting and not is_late_outcome and not isinstance(message, _WAKING):
+        # A call's reviewer earns or loses trust even if a person was quicker, so its failure is recorded too.
+        is_late_review = isinstance(message, ms.VoterAbsent) and after.resting
+        if state.resting and not (is_late_outcome or is_late_review or isinstance(message, _WAKING)):
             raise SimulationFailure(f"the run rested, and nobody asked for anything, yet there is {made[0].kind}")
         batch.states[run], batch.touched[run] = after, None
         batch.replies += [(command, answer) for answer in answers]

@@ -31,7 +31,8 @@ from hexdag_lab.testing.desk.program import SimPass, lines_of
 from hexdag_lab.testing.world import World
 from tests.depth import either
 
-SEEDS = range(either(6, 80))
+#: In world 199, a note comes between two attempts of a map. In 287, a running map becomes an ordinary node.
+SEEDS = [*range(either(6, 80)), 199, 287]
 #: In world 74, a person says "it failed" of an action that was done for another customer, which no core can notice.
 STOPPING_SEEDS = either([5, 8, 9, 29, 48], [seed for seed in range(80) if seed != 74])
 NOTES = 12
@@ -49,9 +50,11 @@ class LookingPass(SimPass):
         self.actions = {}  #: by their keys, the tools of those that it has begun, or whose outcomes it has got
         self.reached = set()  #: the keys of those, and of the actions that have raised
         self.failed = set()  #: the keys of those whose error is replayed, as after a person's "it failed"
+        self.announced = set()  #: the keys of all that it has told the lab of, whatever it has heard back
 
     def _act(self, action):
         if not (self.stops and any(self.looks)):
+            self.announced.add(action.key)
             yield from super()._act(action)
 
     def _perform(self, action, intent, call):
@@ -152,10 +155,17 @@ def check_results(world):
 
 def check_bills(world):
     """An answer is paid for again only after a failed attempt that is retried, or another change than a note."""
-    answered, keys = defaultdict(set), {}
+    answered, keys, failed = defaultdict(set), {}, set()
     for event, state in with_states(world.events):
         if isinstance(event, ev.VersionCommitted) and not event.changeset.noted:
             answered.clear()
+        elif isinstance(event, ev.VersionCommitted):  # a failed node below the noted one is retried
+            for node in set(event.rerun).difference(event.changeset.noted).intersection(failed):
+                answered[node].clear()
+        elif isinstance(event, ev.NodeFailed):
+            failed.add(event.node)
+        elif isinstance(event, ev.NodeStarted):
+            failed.discard(event.node)
         elif isinstance(event, ev.NodeRetrying) and event.failure is not None:
             answered[event.node].clear()
         elif isinstance(event, ev.ModelCalled) and not event.call.error and event.call.id in keys:
@@ -194,7 +204,8 @@ def left_out_actions(world):
             known = {}
             for scope, code in ((scope, code) for fence, scope, code in passes if last_fence < fence <= end_fence):
                 # A retry may fail before it has replayed everything, and that is not the fault of the note.
-                earlier = known.get(scope, set()) if isinstance(event, ev.NodeFailed) else set()
+                # It may also fail, or lose its worker, between announcing an action and hearing of its replay.
+                earlier = known.get(scope, set()) | code.announced if isinstance(event, ev.NodeFailed) else set()
                 known[scope] = earlier | code.reached
             for fence, scope, code in passes:
                 if first_fences[event.node] <= fence <= last_fence and scope in known:

@@ -39,6 +39,7 @@ class DeskPeople:
     def __init__(self, home: Home, ledger: DeskLedger) -> None:
         self._home, self._ledger, self._rng = home, ledger, Random(f"{home.seed}/desk")
         self._action_reruns: dict[str | None, str] = {}  # the node, by the id of the proposal
+        self._shared_repeats: dict[str, str] = {}  # by node, the question that has allowed all its calls to run again
 
     def begin(self) -> None:
         home = self._home
@@ -76,15 +77,22 @@ class DeskPeople:
                 numbers[event.question] = event.seq
                 if RUN_AGAIN in event.ask.options and not event.ask.step:  # whether a note may repeat effects
                     self._decide_later(event.question)
-            elif isinstance(event, ev.VersionCommitted) and event.proposal in self._action_reruns:
-                self._ledger.reruns[self._action_reruns[event.proposal]] += 1
+            elif isinstance(event, ev.VersionCommitted):
+                self._note_version(event)
             elif isinstance(event, ev.StepReached) and event.state == "waiting":
                 request = numbers.get(event.request, event.request)
                 if request not in self._ledger.openers:
                     self._ledger.openers[request] = event.step.id
                     self._decide_later(event.request)
+                    self._note_shared_repeat(event)
             elif isinstance(event, ev.StepReached):
                 self._note_shared_answer(event)
+
+    def _note_version(self, event: ev.VersionCommitted) -> None:
+        if event.proposal in self._action_reruns:
+            self._ledger.reruns[self._action_reruns[event.proposal]] += 1
+        for node in (*event.restarted, *event.rerun):  # an answer for all calls ends with the next change
+            self._shared_repeats.pop(node, None)
 
     def _decide_later(self, request: str) -> None:
         self._home.later(self._rng.uniform(1, 30), partial(self._decide, request))
@@ -126,12 +134,20 @@ class DeskPeople:
             self._ledger.same_cases.add(question.node)
         elif question.ask.step:
             self._apply_answer(answer.question, answer.value, question.ask.step)
+        if question.ask.covers_all and answer.value == json.dumps(RUN_AGAIN):
+            self._shared_repeats[question.node] = question.id
 
     def _note_shared_answer(self, event: ev.StepReached) -> None:
         """A question may have said that its answer holds for all such calls of its node."""
         question = self._home.state.questions.get(event.request)
         if question is not None and question.ask.covers_all and question.by in PEOPLE and question.node == event.node:
             self._apply_answer(question.id, question.value, event.step.id)
+
+    def _note_shared_repeat(self, event: ev.StepReached) -> None:
+        """A call that needs a vote names its proposal, and not the question whose "run it again" holds for it."""
+        question = self._shared_repeats.get(event.node)
+        if question is not None and event.request in self._home.state.proposals:
+            self._ledger.repeats.give(self._ledger.actions[event.step.id], question)
 
     def _apply_answer(self, question: str, value: str | None, step: str) -> None:
         ledger = self._ledger
