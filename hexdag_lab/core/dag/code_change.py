@@ -21,6 +21,7 @@ from .code.source import cell_order
 from .code.source.capture import source_of_node
 from .code.source.pieces import edited_defaults, same_source
 from .code.source.text_nodes import is_text, own_params
+from .code.source.unshown_data import names_with_unshown_data
 from .dag import Dag
 from .keys import under_first_scheme
 from .node import NOT_READ, Node, NodeSpec, all_current, current, spec_of, variant
@@ -77,11 +78,11 @@ def same_but_for_libraries(stored: NodeSpec, live: NodeSpec) -> bool:
     source = source_of_node(live)
     if (stored.source.definitions, stored.source.held) != (source.definitions, source.held):
         return False
+    changed = {name.rpartition(".")[2] for name in changed_names(stored.code, live.code)}
+    if not changed or len(stored.code.reached) >= MOST_NAMES:
+        return False
     # The text does not show data, so their digests have to tell.
-    unseen = [part for part in source.definitions if part.lacks]
-    unseen_names = {name for part in unseen for name in (part.name, f"{part.module}.{part.name}")}
-    changed = changed_names(stored.code, live.code)
-    return bool(changed) and len(stored.code.reached) < MOST_NAMES and unseen_names.isdisjoint(changed)
+    return changed.isdisjoint(names_with_unshown_data(live))
 
 
 def with_current_code(dag: Dag) -> Dag:

@@ -173,6 +173,33 @@ def test_newer_libraries_are_no_edit_but_other_data_and_helpers_are(url, define,
         assert desk.cases["T1"].results == {"total": 15}
 
 
+HOLDERS_OF_DATA = {
+    "attribute of a function": "def helper(): pass\nhelper.k = np.array([50])\ndef limit(): return helper.k",
+    "default of a helper": "def helper(k=np.array([int(os.environ['K'])])): return k\ndef limit(): return helper()",
+    "alias": "def helper(k=np.array([int(os.environ['K'])])): return k\nget = helper\ndef limit(): return get()",
+    "body of a class": "class Limits:\n    k = np.array([int(os.environ['K'])])\ndef limit(): return Limits.k",
+}
+
+
+@pytest.mark.parametrize("holder", HOLDERS_OF_DATA)
+def test_data_that_the_text_does_not_show_must_be_unchanged_too(url, define, monkeypatch, holder):
+    def define_with(value):
+        monkeypatch.setenv("K", value)
+        return define("import os\nimport numpy as np\n" + HOLDERS_OF_DATA[holder].replace("50", value)).limit
+
+    with pytest.MonkeyPatch.context() as then:
+        then.setattr(content_digest, "_release", lambda module: f"{module}==0.1".encode())
+        with old_lab(url) as lab:
+            lab.start(hx.Dag.of(define_with("50")), run_id="weekly").wait(20)
+    with hx.Lab(pool="inline", store=url, owner="dana") as lab:
+        run = lab.attach("weekly")
+        define_with("5000")
+        with pytest.raises(hx.Refused, match=SAID.format("limit")):
+            run.fork(at=1)
+        define_with("50")
+        assert run.fork(at=1).wait(20)["limit"].tolist() == [50]
+
+
 def test_code_that_only_names_installed_functions_loads_on_any_python(url):
     with old_lab(url) as lab:
         lab.start(hx.Dag.of(hx.NodeSpec("rounded", round, params={"number": 2.6})), run_id="weekly").wait(20)
