@@ -2,6 +2,7 @@
 
 - Code keeps the name of its file, so that tracebacks show the user's lines.
 - `singledispatchmethod` leaves out its cache, which cannot be pickled.
+- Annotations travel although Python evaluates them late: see `lazy_types`.
 - The members of an enum keep their attributes.
 - A class or function of a library is named, also if the library exports it under another name than its own. Cloudpickle
   would copy it, and `super()` fails in the copy.
@@ -21,6 +22,7 @@ import pickle
 import sys
 import threading
 import traceback
+from annotationlib import ForwardRef
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
@@ -28,7 +30,7 @@ from enum import Enum
 from functools import partial, reduce, singledispatchmethod
 from operator import getitem, or_
 from types import CodeType, FunctionType, LazyImportType, ModuleType
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypeAliasType
 from uuid import uuid4
 
 import cloudpickle
@@ -37,6 +39,13 @@ from cloudpickle import cloudpickle as inner
 from hexdag_lab.core.dag.code.own_code import is_library_file
 
 from . import sent_modules
+from .lazy_types import (
+    reduce_alias,
+    reduce_forward_reference,
+    reduce_sentinel,
+    with_annotations,
+    with_readable_annotations,
+)
 from .stored_pickles import StoredUnpickler, load_stored
 
 Classes = Mapping[tuple[str, str], type]
@@ -312,8 +321,11 @@ def register_all(dispatcher: Any, registry: Mapping[type, Any]) -> None:
 _reduce_code = cloudpickle.Pickler.dispatch_table[CodeType]
 _REDUCERS: dict[type, Any] = {
     CodeType: _code,
+    ForwardRef: reduce_forward_reference,
     LazyImportType: _lazy_import,
+    TypeAliasType: reduce_alias,
     io.TextIOWrapper: _open_file,
+    sentinel: reduce_sentinel,
     singledispatchmethod: _dispatching_method,
 }
 
@@ -346,9 +358,14 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]  # cloudpickle has no 
         make, (*parts, id_, extra), *rest = reduced
         if make is inner._make_skeleton_class:  # cloudpickle leaves out the qualified name
             parts[3] = {**parts[3], "__qualname__": "".join(obj.__qualname__)}
+            attributes, slots = rest[0]
+            rest[0] = with_annotations(obj, attributes), slots
         elif members := {member.name: own for member in obj if (own := _own_attributes(member))}:
             rest[0] = rest[0][0], {_MEMBERS: members}  # cloudpickle ignores the second part of a class's state
         return make, (*parts, self.id_of(obj, id_), extra), *rest
+
+    def _dynamic_function_reduce(self, func: FunctionType) -> Any:
+        return super()._dynamic_function_reduce(with_readable_annotations(func))
 
     def id_of(self, cls: type, id_: str) -> str:
         """The id by which cloudpickle recognises a class that it has already loaded in a process."""

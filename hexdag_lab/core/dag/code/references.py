@@ -10,13 +10,13 @@ gets to it, such as `CONFIG['rng']`, or with "" if there is none. It is `nested`
 from __future__ import annotations
 
 import inspect
-from annotationlib import Format, get_annotations
+from annotationlib import Format, call_evaluate_function, get_annotations
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from functools import partial
 from itertools import islice
 from types import BuiltinMethodType, CodeType, FunctionType, LazyImportType, MethodType, ModuleType
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypeAliasType
 
 from .own_code import THIS, is_library_file, is_own, package_of
 
@@ -67,6 +67,11 @@ def cells_of(fn: FunctionType) -> dict[str, Any]:
 def annotations_of(value: FunctionType | type) -> dict[str, Any]:
     """Return the annotations of a function or class, also those with names that are not defined."""
     return get_annotations(value, format=Format.FORWARDREF)
+
+
+def value_of_alias(alias: TypeAliasType) -> Any:
+    """Return what a `type` alias stands for, also if it has names that are not defined."""
+    return call_evaluate_function(alias.evaluate_value, Format.FORWARDREF)
 
 
 def signature_of(fn: Callable[..., Any]) -> inspect.Signature:
@@ -176,7 +181,7 @@ def _used_by(fn: FunctionType) -> Iterator[ReachedValue]:
         if type(value) is ModuleType and is_own(value.__name__):
             members = vars(value)
             for member in sorted(names_in_code(fn) & members.keys()):
-                yield ReachedValue(f"{name}.{member}", members[member])
+                yield ReachedValue(f"{name}.{member}", resolved(members[member]))
 
 
 def _literals_in(fn: FunctionType) -> Iterator[Any]:
@@ -191,8 +196,9 @@ def _contents(name: str, value: Any) -> Iterable[tuple[str, Any]]:
     The expressions begin with `name`, as in `CONFIG['rng']`, `models[0]` or `model.seed`. The class, and an item
     whose key is no string or integer, get just `name`."""
     kind = type(value)
-    if issubclass(kind, dict):
-        return ((f"{name}[{key!r}]" if type(key) in (str, int) else name, item) for key, item in dict.items(value))
+    if issubclass(kind, dict | frozendict):
+        items = dict.items(value) if issubclass(kind, dict) else frozendict.items(value)
+        return ((f"{name}[{key!r}]" if type(key) in (str, int) else name, item) for key, item in items)
     if issubclass(kind, list | tuple | set | frozenset):
         return ((f"{name}[{index}]", item) for index, item in enumerate(value))
     contents = [(name, kind)]
