@@ -155,7 +155,7 @@ def bound_by(statement: ast.AST) -> list[str]:
             return [alias.asname or alias.name for alias in aliases]
         case ast.Assign(targets=targets):
             return [name.id for name in name_nodes(*targets) if isinstance(name.ctx, ast.Store)]
-        case ast.AnnAssign(target=ast.Name(id=name), value=ast.expr()):
+        case ast.AnnAssign(target=ast.Name(id=name), value=ast.expr()) | ast.TypeAlias(name=ast.Name(id=name)):
             return [name]
     return []
 

@@ -22,7 +22,7 @@ from enum import Enum
 from functools import lru_cache
 from pickle import PickleBuffer
 from types import CodeType, FunctionType, MethodType, ModuleType
-from typing import Any
+from typing import Any, TypeAliasType
 
 from hexdag_lab.core.base.canon import canonical, digest
 from hexdag_lab.core.base.stored_names import name_in_digests
@@ -35,6 +35,7 @@ from hexdag_lab.core.dag.code.references import (
     module_of,
     plain_function,
     resolved,
+    value_of_alias,
 )
 
 from .class_values import beyond, is_inside
@@ -132,6 +133,8 @@ class ContentDigest:
                 return [type(value).__name__.encode(), *map(self.refer, parts_of(value))]
             case CodeType():
                 return self.describe_bytecode(value)
+            case TypeAliasType() if self.is_own(value):
+                return [b"alias", value.__name__.encode(), self.refer(value_of_alias(value))]
             case ClientRecipe():
                 return self.describe_recipe(value)
         if _is_shared_generator(value):  # behind an imported `choice`. It is not copied, and any draw changes it

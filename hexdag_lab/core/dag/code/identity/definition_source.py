@@ -204,7 +204,7 @@ def _class_source(cls: type, methods: tuple[FunctionType, ...]) -> DefinitionSou
     same_name = file.classes.get(cls.__qualname__, [])
     method_lines = [method.__code__.co_firstlineno for method in methods]
     candidates = [tree for tree in same_name if all(_spans(tree, line) for line in method_lines)]
-    class_line = vars(cls).get("__firstlineno__")  # only known since Python 3.13
+    class_line = vars(cls).get("__firstlineno__")  # a class from `type(…)` has none
     if class_line is not None:
         candidates = [tree for tree in candidates if first_line(tree) == class_line]
     if len(candidates) != 1:
@@ -374,7 +374,8 @@ def _class_names(tree: ast.ClassDef) -> set[str]:
     field_types = [node.annotation for node in tree.body if isinstance(node, ast.AnnAssign)]
     names = {name.id for name in name_nodes(*tree.bases, *tree.keywords, *tree.decorator_list, *field_types)}
     module_code = compiled(ast.Module([tree], []))
-    for constant in module_code.co_consts if module_code else ():
-        if isinstance(constant, CodeType) and constant.co_name == tree.name:  # the code of the class's body
-            names |= _loaded_names(constant)
+    codes = codes_in(module_code) if module_code else ()
+    # The body of `class Box[T]` lies a level deeper than that of other classes.
+    if body := next((code for code in codes if code.co_name == tree.name), None):
+        names |= _loaded_names(body)
     return names

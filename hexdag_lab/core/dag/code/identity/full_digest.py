@@ -27,7 +27,7 @@ from hexdag_lab.core.base.canon import canonical
 from hexdag_lab.core.dag.code.lookups import ANY_NAME, WORD, Lookups, absolute, lookups_in
 from hexdag_lab.core.dag.code.own_code import THIS, is_own, package_of
 from hexdag_lab.core.dag.code.packages import installed_release
-from hexdag_lab.core.dag.code.references import module_of, plain_function
+from hexdag_lab.core.dag.code.references import module_of, plain_function, resolved
 from hexdag_lab.core.dag.code.syntax import QUERIED, parsed
 
 from .clients.recipe import ClientRecipe
@@ -239,7 +239,7 @@ class FullDigest(ContentDigest):
         remaining = list(attributes)
         while remaining and self.is_own_module(value) and remaining[0] in vars(value):
             attribute = remaining.pop(0)
-            name, value = f"{name}.{attribute}", vars(value)[attribute]
+            name, value = f"{name}.{attribute}", resolved(vars(value)[attribute])
         if not remaining and self.is_own_module(value):  # passed on as a whole, so any member may be used
             for member_name, member in self.members_of(value).items():
                 yield f"{name}.{member_name}", member
@@ -252,9 +252,10 @@ class FullDigest(ContentDigest):
     def members_of(self, module: ModuleType) -> dict[str, Any]:
         """Return the members of a module that can be hashed whole, without `__names__` and imported modules."""
         if module.__name__ not in self._members:
+            members = {name: resolved(value) for name, value in sorted(vars(module).items())}
             self._members[module.__name__] = {
                 name: value
-                for name, value in sorted(vars(module).items())
+                for name, value in members.items()
                 if not name.startswith("__") and not isinstance(value, ModuleType) and self.shows_all_content(value)
             }
         return self._members[module.__name__]
@@ -375,5 +376,5 @@ def _texts_in(values: list[Any]) -> Iterator[str]:
             yield value
         elif type(value) in (list, tuple, set, frozenset) and len(value) <= _MOST_TEXTS:
             values += value
-        elif isinstance(value, dict) and len(value) <= _MOST_TEXTS:
+        elif isinstance(value, dict | frozendict) and len(value) <= _MOST_TEXTS:
             values += [*value, *value.values()]

@@ -12,13 +12,14 @@ from __future__ import annotations
 import ast
 import re
 import sys
+from annotationlib import Format, call_evaluate_function
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import lru_cache, partial
 from importlib.util import decode_source
 from itertools import chain, count
 from types import FunctionType, MethodType, ModuleType
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypeAliasType
 from weakref import WeakKeyDictionary
 
 from hexdag_lab.core.base.safe_text import python_lines
@@ -41,7 +42,7 @@ from hexdag_lab.core.dag.code.identity.vendored import IsVendored, WalkWithoutVe
 from hexdag_lab.core.dag.code.lookups import Lookups, lookups_in
 from hexdag_lab.core.dag.code.own_code import is_own, package_of
 from hexdag_lab.core.dag.code.packages import file_of
-from hexdag_lab.core.dag.code.references import cells_of, module_of, plain_function
+from hexdag_lab.core.dag.code.references import cells_of, globals_of, module_of, plain_function
 from hexdag_lab.core.dag.code.secrets import is_secret, masked, masked_code
 from hexdag_lab.core.dag.code.signature.params import objects_in
 from hexdag_lab.core.dag.code.syntax import (
@@ -287,7 +288,7 @@ class Capture:
             return HIDDEN if is_secret(field, text) else self._secrets_of(module).masked(text)
 
         writer = Literals(name_of=write_non_literal if binds else None, most=self._most, mask=mask)
-        is_all_secret = isinstance(value, str | dict) and self._secrets_of(module).hides(name, value)
+        is_all_secret = isinstance(value, str | dict | frozendict) and self._secrets_of(module).hides(name, value)
         safe = HIDDEN if is_all_secret else masked(name, value)
         text = writer.write(safe)
         if writer.hidden:  # the descriptions of what was written as `...`
@@ -403,6 +404,8 @@ class Capture:
                 return _library_import(module, name, library_member)
         if _is_code(value):
             return self._code_definition(module, name, value)
+        if isinstance(value, TypeAliasType) and (alias := self._alias(module, name, value)) is not None:
+            return alias
         return self._constant(module, name, value)
 
     def _code_definition(self, module: str, name: str, code: Any) -> Definition:
@@ -454,6 +457,19 @@ class Capture:
         if self._original_of.get(used_in) == written_in:  # the original imports from its copy, so avoid a cycle
             return used_in
         return written_in
+
+    def _alias(self, module: str, name: str, alias: TypeAliasType) -> Definition | None:
+        """Return the `type` statement of an alias; None if that cannot be written in `module`."""
+        evaluate: Any = alias.evaluate_value
+        if not isinstance(evaluate, FunctionType) or alias.__name__ != name or alias.__type_params__:
+            return None
+        used_values = globals_of(evaluate) | cells_of(evaluate)
+        if any(self._clashes(module, used_name, value) for used_name, value in used_values.items()):
+            return None
+        uses = tuple(self.bind(module, used_name, value) for used_name, value in used_values.items())
+        text = f"type {name} = {call_evaluate_function(evaluate, Format.STRING)}"
+        safe_text = masked_code(text)
+        return Definition(module, name, "constant", safe_text, uses=uses, lacks="" if safe_text == text else SECRET)
 
     def _constant(self, module: str, name: str, value: Any) -> Definition:
         """Return the assignment of a value. A comment describes the data in it that cannot be written out."""

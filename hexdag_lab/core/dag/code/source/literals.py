@@ -96,6 +96,8 @@ class Literals:
                 f"{self.write(key, depth + 1)}: {self.write(item, depth + 1)}" for key, item in list(value.items())
             ]
             return bracketed("{", pairs, "}", depth)
+        if cls is frozendict:
+            return self.call("frozendict", [dict(value)], depth=depth)
         if cls in (list, tuple, set, frozenset):
             return _collection_literal(cls, [self.write(item, depth + 1) for item in value], depth)
         if cls is Typed:
