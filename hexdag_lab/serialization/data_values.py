@@ -50,11 +50,11 @@ def leaves_of(value: Any) -> list[Any]:
     todo = [value]
     while todo:
         item = todo.pop()
-        if not isinstance(item, dict | list | tuple | set | frozenset):
+        if not isinstance(item, dict | frozendict | list | tuple | set | frozenset):
             leaves.append(item)
         elif id(item) not in seen:
             seen.add(id(item))
-            parts = [*item, *item.values()] if isinstance(item, dict) else item
+            parts = [*item, *item.values()] if isinstance(item, dict | frozendict) else item
             todo += [part for part in parts if type(part) not in _BUILT_IN]
     return [leaf for leaf in leaves if type(leaf) not in _BUILT_IN]
 
@@ -217,7 +217,7 @@ def _text_of(cell: Any) -> str:
     items = cell.tolist() if getattr(cell, "ndim", 0) else cell
     if isinstance(items, list | tuple):
         return str(items) if items and not isinstance(items[0], Number) else ""
-    return str(items) if isinstance(items, dict | set) else ""
+    return str(items) if isinstance(items, dict | frozendict | set) else ""
 
 
 def cell_chunks(table: Any) -> Iterator[tuple[str, list[Any]]]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from contextlib import suppress
 from reprlib import Repr
 from typing import Any
@@ -41,6 +42,9 @@ class MaskedRepr(Repr):
         with suppress(Exception):  # as `Repr` chooses them
             names = sorted(names)
         return super().repr_dict({name: masked_by_name(name, x[name]) for name in names[: self.maxdict + 1]}, level)
+
+    def repr_frozendict(self, x: Mapping[Any, Any], level: int) -> str:
+        return f"frozendict({self.repr_dict(dict(x), level)})"
 
     def repr_instance(self, x: Any, level: int) -> str:
         is_plain = x is None or type(x) in (bool, float)

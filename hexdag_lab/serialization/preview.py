@@ -223,7 +223,8 @@ def _structure(value: Any) -> Preview:
     if isinstance(value, bytes | bytearray | memoryview):
         size = f"{memoryview(value).nbytes:,} bytes"
         return Preview("text", size, {"outline": [size]})
-    text = _SHORT.repr(value) if isinstance(value, list | tuple | dict | set) else masked_start(repr(value), TEXT)
+    is_container = isinstance(value, list | tuple | dict | frozendict | set)
+    text = _SHORT.repr(value) if is_container else masked_start(repr(value), TEXT)
     small = isinstance(value, Mapping) and len(value) <= COLUMNS  # larger ones have no metrics
     numeric = small and all(isinstance(item, Number) for item in value.values())
     return Preview("text", shortened(text, TEXT), {"outline": outline_of(value), "numeric": numeric})

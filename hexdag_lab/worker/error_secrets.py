@@ -37,7 +37,7 @@ def _secrets_in(names: Mapping[Any, Any], depth: int) -> Iterator[str]:
             continue
         if type(value) is str:
             yield from named_secrets({name: value})
-        elif depth and type(value) is dict and len(value) <= MAX_ITEMS:
+        elif depth and type(value) in (dict, frozendict) and len(value) <= MAX_ITEMS:
             yield from _secrets_in(value, depth - 1)
         elif depth and _is_own_module(value):
             yield from _secrets_in(vars(value), depth - 1)

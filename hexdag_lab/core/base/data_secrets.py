@@ -148,7 +148,7 @@ def masked_data(
     if isinstance(value, list):
         parts = masked_argv(value[:most], program)
         return [masked_data(name, part, known, most=most, is_secret=is_secret) for part in parts]
-    if not isinstance(value, dict):
+    if not isinstance(value, dict | frozendict):
         return value
     program = next((value[field] for field in _PROGRAM_FIELDS if isinstance(value.get(field), str)), "")
     fields = islice(value.items(), most)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import ast
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from functools import lru_cache
 from itertools import accumulate
 from typing import Any
@@ -64,14 +64,14 @@ def masked(name: str, value: Any, depth: int = 0) -> Any:
 
     {"user": "ada", "token": "x"} gives {"user": "ada", "token": "<hidden>"}. `depth` counts the containers around."""
     if depth < _MAX_DEPTH:
-        if isinstance(value, dict):
+        if isinstance(value, dict | frozendict):
             return _masked_dict(name, value, depth)
         if type(value) in (list, tuple, set, frozenset):
             return _masked_collection(name, value, depth)
     return HIDDEN if is_secret(name, value) else value
 
 
-def _masked_dict(name: str, original: dict[Any, Any], depth: int) -> dict[Any, Any]:
+def _masked_dict(name: str, original: Mapping[Any, Any], depth: int) -> Mapping[Any, Any]:
     """Mask each item under the name of its key, or under the dict's `name` if that is a secret's, as "credentials"."""
     is_all_secret = is_secret_name(name)
     safe = {key: masked(name if is_all_secret else str(key), item, depth + 1) for key, item in original.items()}

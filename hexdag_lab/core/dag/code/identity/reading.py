@@ -157,7 +157,9 @@ def has_more_items(value: Any, most: int) -> bool:
     """Return whether nested containers have over `most` items, with repeats. A cyclic one has. This ends early."""
     items = [value]
     for item in items:  # grows during the loop
-        if isinstance(item, dict | list | tuple | set | frozenset):
+        if isinstance(item, frozendict):
+            items.append(dict(item))
+        elif isinstance(item, dict | list | tuple | set | frozenset):
             if len(items) + len(item) > most + 1:
                 return True
             items += dict.values(item) if isinstance(item, dict) else item

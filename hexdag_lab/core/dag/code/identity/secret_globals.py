@@ -40,14 +40,16 @@ class SecretGlobals:
     def _add(self, hint: _Hint, value: Any) -> None:
         """Records the value of a hinted variable as a secret, if it is one."""
         if hint.field:
-            value = value.get(hint.field) if type(value) is dict else getattr_static(value, hint.field, None)
+            value = (
+                value.get(hint.field) if type(value) in (dict, frozendict) else getattr_static(value, hint.field, None)
+            )
         is_secret = is_secret_variable if hint.is_from_environment else is_named_secret
         if type(value) is str and value and is_secret(hint.label, value):
             if len(value) >= MIN_KNOWN_LENGTH and not _WORD.fullmatch(value):
                 self._texts.append(value)
             elif not hint.is_use:
                 self._variables[hint.variable] = value
-        elif isinstance(value, dict) and hint.label == _FILE:
+        elif isinstance(value, dict | frozendict) and hint.label == _FILE:
             self._variables[hint.variable] = value
             self._texts += secrets_among({str(name): text for name, text in value.items() if type(text) is str})
 
