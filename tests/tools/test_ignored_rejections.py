@@ -36,6 +36,7 @@ async def work(book):
 IGNORING = [
     "refund(book, 60)",
     "_ = refund(book, 60)",
+    "_ = refund(book, 60); kept.append(book)",
     "refund(book, 60) if book else None",
     "for amount in [60]:\n    refund(*[book, amount])",
     "Shop().cancel()",

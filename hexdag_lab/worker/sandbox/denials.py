@@ -41,7 +41,7 @@ _OF_MODEL_CALL = re.compile(r"Connection error|ConnectError|APIConnectionError")
 _OF_KEY = re.compile(r"AuthenticationError|\b40[13]\b")
 _OF_GPU = re.compile(r"\bcuda\b|cudaError|nvidia|\bgpus?\b|\brocm\b", re.IGNORECASE)
 _OF_SHARED_MEMORY = re.compile(r"shared memory|/dev/shm|\bSHM|/psm_|OMP: Error #179")
-_OF_GIT = re.compile(r"Command '(\[')?git\b|not a git repository")
+_OF_GIT = re.compile(r"Command [\[(]?'git\b|not a git repository")
 _PATH = re.compile(r"""(?<=['"<])[^'"<>\n]{1,500}(?=['">])|(?<![\w~.+/-])[\w~+-]{0,255}[./][\w.+/-]{0,500}\w""")
 _CACHE = re.compile(r"~/(\.cache/([^/]+)|(scikit_learn_data|nltk_data|seaborn-data|\.keras/(?:models|datasets)))")
 

@@ -52,6 +52,8 @@ def _is_thrown_away(frames: Iterable[FrameType]) -> bool:
         use = _first_use(instructions, call)
         if use.opname in _STORING_OPCODES:
             return bool(use.argval == "_")
+        if use.opname == "STORE_FAST_LOAD_FAST":  # two statements on one line, as in `_ = pay(1); return state`
+            return bool(use.argval[0] == "_")
         if use.opname != "RETURN_VALUE":
             return use.opname == "POP_TOP" and not _collects_mapped_results(instructions, call)
     return False
