@@ -25,6 +25,9 @@ Bytes = NDArray[np.uint8]
 MAPPED = 2**20  #: bytes from which a mapping is cheaper than a copy
 INTERNED = 2**18  #: bytes from which it pays to look for an equal copy
 MOST_MAPPINGS = 20_000  #: Linux allows a process 65,530 of all kinds
+# From memfd_create(2) and fcntl(2), since conda's builds of Python lack these constants.
+MFD_CLOEXEC, MFD_ALLOW_SEALING = 1, 2
+F_ADD_SEALS, F_SEAL_SHRINK, F_SEAL_GROW, F_SEAL_WRITE = 1033, 2, 4, 8
 
 
 class Block:
@@ -109,22 +112,31 @@ def _is_equal(first: Bytes, second: Bytes) -> bool:
 
 def sealed(buffers: Sequence[Any]) -> tuple[Any, ...]:
     """Return buffers as `Sealed` ones in one file, or as they are if the system cannot make that file."""
-    if sys.platform != "linux" or not hasattr(os, "memfd_create"):
+    if sys.platform != "linux":
         return tuple(buffers)
     import fcntl
 
     try:
-        file, made, end = _Descriptor(os.memfd_create("hexdag-result", os.MFD_CLOEXEC | os.MFD_ALLOW_SEALING)), [], 0
+        file, made, end = _file_in_memory(), [], 0
         for source in map(bytes_of, buffers):
             made.append(Sealed(file, end + -end % mmap.PAGESIZE, source.nbytes))
             end = made[-1].offset
             while source.nbytes:
                 count = os.pwrite(file.number, source.data, end)
                 source, end = source[count:], end + count
-        fcntl.fcntl(file.number, fcntl.F_ADD_SEALS, fcntl.F_SEAL_WRITE | fcntl.F_SEAL_SHRINK | fcntl.F_SEAL_GROW)
+        fcntl.fcntl(file.number, F_ADD_SEALS, F_SEAL_WRITE | F_SEAL_SHRINK | F_SEAL_GROW)
     except OSError:  # no descriptor or memory is left, or a sandbox forbids the call
         return tuple(buffers)
     return tuple(made)
+
+
+def _file_in_memory() -> _Descriptor:
+    """Like `os.memfd_create`, which conda's builds of Python lack. Raises `OSError`."""
+    create = getattr(_libc(), "memfd_create", None)  # since glibc 2.27
+    number = -1 if create is None else create(b"hexdag-result", MFD_CLOEXEC | MFD_ALLOW_SEALING)
+    if number < 0:
+        raise OSError("cannot make a file in memory")
+    return _Descriptor(number)
 
 
 def sealed_in(path: str, places: Sequence[tuple[int, int]]) -> tuple[Sealed, ...]:
@@ -154,7 +166,7 @@ def _mapped(buffer: Sealed) -> Bytes:
 
 @cache
 def _libc() -> ctypes.CDLL:
-    """Load libc for `mmap`, `munmap` and `memcmp`. Before Python 3.13, each `mmap.mmap` keeps a descriptor open."""
+    """Load libc for `mmap`, `munmap`, `memcmp` and `memfd_create`."""
     libc, pointer, size, number = ctypes.CDLL(None), ctypes.c_void_p, ctypes.c_size_t, ctypes.c_int
     libc.mmap.argtypes, libc.mmap.restype = (pointer, size, number, number, number, ctypes.c_long), pointer
     libc.munmap.argtypes, libc.memcmp.argtypes = (pointer, size), (pointer, pointer, size)

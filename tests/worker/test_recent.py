@@ -18,7 +18,7 @@ from tests.worker.attempts import Blobs, attempt
 
 MIB = 2**20
 COUNT = MIB // 8
-linux = pytest.mark.skipif(not hasattr(os, "memfd_create"), reason="needs sealed files in memory")
+linux = pytest.mark.skipif(sys.platform != "linux", reason="needs sealed files in memory")
 
 
 @pytest.fixture(autouse=True)
@@ -50,11 +50,9 @@ def added(results, value):
 @pytest.mark.parametrize("made_here", [True, False])
 def test_a_result_is_fetched_at_most_once_and_no_reader_changes_it(made_here, system, monkeypatch):
     if system == "cannot seal":
-        monkeypatch.delattr(os, "memfd_create", raising=False)
+        monkeypatch.setattr(memory._libc(), "memfd_create", None, raising=False)
     elif system == "has no descriptor left":
-        monkeypatch.setattr(os, "memfd_create", lambda *_: os.dup(-1), raising=False)
-        for flag in ("MFD_CLOEXEC", "MFD_ALLOW_SEALING"):  # not every build of Python has them
-            monkeypatch.setattr(os, flag, 0, raising=False)
+        monkeypatch.setattr(memory._libc(), "memfd_create", lambda *_: -1, raising=False)
     results, blobs = roomy(), Blobs()
     kept = attempt(full, params={"value": 7}, durable=True, store=blobs, recent=results if made_here else None).result
     if not made_here:

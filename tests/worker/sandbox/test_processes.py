@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ctypes
 import multiprocessing
 import os
 import platform
@@ -204,7 +205,7 @@ def test_a_file_without_a_name_counts_towards_the_disk(tmp_path: Path, monkeypat
 def test_a_gpu_gets_what_its_driver_needs_and_that_memory_counts() -> None:
     def as_the_driver(size: int) -> None:
         Path(f"/proc/self/task/{os.getpid()}/comm").write_text("cuda")
-        descriptor = os.memfd_create("cuda")
+        descriptor = ctypes.CDLL(None).memfd_create(b"cuda", 0)  # conda's `os` lacks it
         for _ in range(size):
             os.write(descriptor, bytes(10**7))
         time.sleep(size)
