@@ -176,9 +176,10 @@ def _has_extension(name: str) -> bool:
 
 
 def _sandbox() -> CheckResult:
-    """Report whether this machine can run a sandbox. Only studies need one, so its lack is not a problem."""
-    why = obstacle()
-    return CheckResult("sandbox", f"not available for studies: {why}" if why else "this machine can sandbox studies")
+    """Report whether this machine can run a sandbox. Only agents' code needs one, so its lack is not a problem."""
+    if why := obstacle():
+        return CheckResult("sandbox", f"not available for answers with code or for studies: {why}")
+    return CheckResult("sandbox", "available for answers with code and for studies")
 
 
 def _loopback(port: int) -> CheckResult:
