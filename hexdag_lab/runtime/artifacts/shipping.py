@@ -400,15 +400,21 @@ class Shipping:
 
     def check_python(self, run: str, specs: Iterable[NodeSpec]) -> None:
         """Raises `Refused` if the code of a node is from another minor version of Python, and cannot run here."""
+        if found := self.find_other_python(specs):
+            node, problem = found
+            fix = f"first define the function of {node} as it was, to pack it again; the run stays as it is"
+            raise Refused(f"the code of run {run} {problem}", rule="other-python", fix=fix)
+
+    def find_other_python(self, specs: Iterable[NodeSpec]) -> tuple[str, str] | None:
+        """Return the first node whose code this Python can neither run nor pack again, and why: "was packed by …"."""
         for spec in {spec.blob: spec for spec in specs if spec.blob}.values():
             python = ""
             with suppress(HexdagError, OSError):  # unreadable code is reported when the node runs
                 python = other_python(self.code(self.runnable(spec)))
             if python:
                 here = ".".join(platform.python_version_tuple()[:2])
-                text = f"the code of run {run} was packed by Python {python}, and this is Python {here}"
-                fix = f"first define the function of {spec.name} as it was, to pack it again; the run stays as it is"
-                raise Refused(text, rule="other-python", fix=fix)
+                return spec.name, f"was packed by Python {python}, and this is Python {here}"
+        return None
 
     def runnable(self, spec: NodeSpec) -> str:
         """Return the reference of a node's stored code, or of a copy for this Python if another one has packed it.

@@ -18,6 +18,7 @@ from typing import Any
 from hexdag_lab.core.base.errors import Refused, SchemaError
 from hexdag_lab.core.base.field_types import checked
 from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.proposals.other_results import to_run_after_revert
 from hexdag_lab.core.machine.proposals.signatures import Signable
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.rules import NewRules
@@ -47,6 +48,8 @@ def admit(
     """
     message = _check_fields(message)
     _load_policy_classes(message, shipping)  # the core needs a user's own `Policy` classes to count votes
+    if refusal := _refusal_of_revert(message, state, shipping):
+        return refusal
     match message:
         # A study's results stay unsealed, because nobody has approved the code that has made them.
         case ms.Succeeded() | ms.ResultKept() if state.study is None:
@@ -93,6 +96,23 @@ def _load_policy_classes(message: ms.Message, shipping: Shipping) -> None:
         shipping.know(rules.policy, rules.tool_policy)
     elif isinstance(message, ms.StartRun | ms.SetOptions):
         shipping.know(message.policy, message.tool_policy)
+
+
+def _refusal_of_revert(message: ms.Message, state: RunState, shipping: Shipping) -> Refused | None:
+    """Refuse to go back to code that would have to run, but is from another Python.
+
+    The sender cannot check this, because only the leader's own functions are packed again."""
+    if not isinstance(message, ms.Propose) or not message.changeset.intent.is_revert:
+        return None
+    if message.id in state.proposals:  # it was sent twice, and the core repeats its answer
+        return None
+    found = shipping.find_other_python(to_run_after_revert(state, message.changeset))
+    if found is None:
+        return None
+    node, problem = found
+    text = f"run {state.run} cannot go back: the code of {node} would have to run, but it {problem}"
+    fix = f"define the function of {node} as it was, and pass that to run.reload; the run stays at v{state.version}"
+    return Refused(text, rule="other-python", fix=fix)
 
 
 def _sealed_report(report: CallReport, shipping: Shipping) -> CallReport:

@@ -140,6 +140,41 @@ def test_after_a_reload_a_queue_goes_on_under_a_leader_without_its_functions(url
         assert dict(desk.wait(20)["doubled"]) == {"T1": 8}
 
 
+def test_a_queue_does_not_go_back_to_code_that_cannot_run(url, define):
+    def approve(proposal):
+        proposal.vote("dana", "approve")
+        assert proposal.wait(20) == "APPLIED"
+
+    def result_for(key):
+        desk.add({key: 1})
+        return dict(desk.wait(20)["doubled"])[key]
+
+    with old_lab(url) as lab:
+        lab.queue("desk", hx.Dag.of(define(PIPELINE).doubled)).wait(20)
+    with hx.Lab(pool="inline", store=url, owner="dana") as lab:
+        define(PIPELINE)
+        approve(lab.queue("desk").reload(define(PIPELINE.replace("2 * number", "3 * number")).doubled))
+    with hx.Lab(pool="inline", store=url, owner="dana") as lab:
+        desk = lab.queue("desk")
+        with pytest.raises(hx.Refused, match=r"cannot go back.*doubled.*Python 3\.10.*run\.reload") as refusal:
+            desk.revert(1)
+        assert (refusal.value.rule, desk.state.version, result_for("T1")) == ("other-python", 2, 3)
+        approve(desk.reload(define(PIPELINE).doubled))
+        assert result_for("T2") == 2
+
+
+def test_a_run_goes_back_to_old_code_whose_results_it_gets_back(begun, url, define):
+    with old_lab(url) as lab:
+        run = lab.attach("weekly")
+        run.wait(20)
+        run.reload(define(PIPELINE.replace("first + 1", "1 / 0")).second, rerun=True).wait(20)
+    with hx.Lab(pool="inline", store=url, owner="dana") as lab:
+        run = lab.attach("weekly")
+        define("")
+        assert run.revert(1).wait(20) == "APPLIED"
+        assert run.wait(20) == {"first": 1, "second": 2}
+
+
 WITH_A_LIBRARY = """
 import numpy as np
 import hexdag_lab as hx

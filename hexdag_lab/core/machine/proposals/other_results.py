@@ -11,6 +11,7 @@ from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.persistent.overlay import LayeredMap
 from hexdag_lab.core.dag.changeset import FROM_SCRATCH, Changeset, Handling, RerunItem
+from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.notes import NoteChange
 from hexdag_lab.core.dag.reloads import undoing
 from hexdag_lab.core.machine import hiding
@@ -191,6 +192,15 @@ def reverted(state: RunState, number: int) -> Changeset:
     reloads = undoing(reloads_since(state, number), state.operations)
     change = replace(change, reloads=reloads, subgraphs=version.subgraphs)
     return _without_old_poll(state, change).with_intent(is_revert=True)
+
+
+def to_run_after_revert(state: RunState, revert: Changeset) -> list[NodeSpec]:
+    """Return the nodes that a revert brings back or runs again, except those whose outcomes it restores."""
+    names = {*revert.nodes, *revert.handling, *revert.results}
+    if state.queue is None:  # the stages of a queue run for each new case, whatever results they get back
+        names -= {name for name, outcome in revert.results.items() if outcome is not None}
+    specs = {**state.dag.nodes, **{name: change.new for name, change in revert.nodes.items()}}
+    return [spec for name in sorted(names) if (spec := specs.get(name)) is not None]
 
 
 def _notes_back_to(state: RunState, version: Version) -> FrozenDict[NoteChange]:
