@@ -6,6 +6,7 @@ Stored code and results name the functions here that rebuild them.
 
 import sys
 from annotationlib import ForwardRef
+from dataclasses import is_dataclass
 from functools import cache, partial, update_wrapper
 from types import FunctionType
 from typing import Any, TypeAliasType
@@ -13,6 +14,8 @@ from typing import Any, TypeAliasType
 from cloudpickle import cloudpickle as inner
 
 from hexdag_lab.core.dag.code.references import annotations_of, value_of_alias
+
+_ANNOTATION_ATTRIBUTES = ("__annotations__", "__annotations_cache__")
 
 
 def with_readable_annotations(fn: FunctionType) -> FunctionType:
@@ -30,14 +33,16 @@ def with_readable_annotations(fn: FunctionType) -> FunctionType:
     return fn
 
 
-def with_annotations(cls: type, attributes: dict[str, Any]) -> dict[str, Any]:
-    """Add a class's annotations to its pickled attributes. Cloudpickle keeps them only if they were read before."""
-    others = {name: value for name, value in attributes.items() if name not in _ANNOTATION_ATTRIBUTES}
-    annotations = annotations_of(cls)
-    return others | {"__annotations__": annotations} if annotations else others
+def with_lazy_attributes(cls: type, attributes: dict[str, Any]) -> dict[str, Any]:
+    """Return a class's pickled attributes with those that Python computes on first use, whether or not it has done so.
 
-
-_ANNOTATION_ATTRIBUTES = ("__annotations__", "__annotations_cache__")
+    Cloudpickle drops annotations that nobody has read. And equal results must have equal pickles."""
+    completed = {name: value for name, value in attributes.items() if name not in _ANNOTATION_ATTRIBUTES}
+    if annotations := annotations_of(cls):
+        completed["__annotations__"] = annotations
+    if is_dataclass(cls) and "__doc__" in attributes:
+        completed["__doc__"] = cls.__doc__
+    return completed
 
 
 def reduce_forward_reference(reference: ForwardRef) -> tuple[Any, ...]:

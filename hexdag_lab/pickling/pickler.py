@@ -8,6 +8,7 @@
   would copy it, and `super()` fails in the copy.
 - Arrays are read back writable, since each reader has its own copy. pandas 3 hands out read-only ones.
 - A table of Polars can have a column of objects, such as UUIDs, which Polars itself cannot pickle.
+- `itertools.count` can be pickled, which Python no longer allows. Matplotlib has one in each axis of categories.
 - An open file raises an error. Cloudpickle would replace it by a copy of its text.
 - The pickle of a value includes its class if that was defined in a notebook. On reading, an existing class with that
   name is used instead, as for classes in modules. So `result.phase == Phase.READY` also holds after a restart of the
@@ -17,7 +18,9 @@
 
 from __future__ import annotations
 
+import ast
 import io
+import itertools
 import pickle
 import sys
 import threading
@@ -43,7 +46,7 @@ from .lazy_types import (
     reduce_alias,
     reduce_forward_reference,
     reduce_sentinel,
-    with_annotations,
+    with_lazy_attributes,
     with_readable_annotations,
 )
 from .stored_pickles import StoredUnpickler, load_stored
@@ -304,6 +307,11 @@ def _lazy_import(pending: LazyImportType) -> Any:
     return getitem, ((pending.resolve(),), 0)  # a reducer cannot just return another object
 
 
+def _counter(counter: itertools.count[Any]) -> Any:
+    arguments = repr(counter).removeprefix("count(").removesuffix(")")  # nothing else shows its state
+    return itertools.count, ast.literal_eval(f"({arguments},)")
+
+
 def _open_file(file: io.TextIOWrapper) -> Any:
     raise TypeError(f"cannot pickle an open file ({getattr(file, 'name', '?')})")
 
@@ -325,6 +333,7 @@ _REDUCERS: dict[type, Any] = {
     LazyImportType: _lazy_import,
     TypeAliasType: reduce_alias,
     io.TextIOWrapper: _open_file,
+    itertools.count: _counter,
     sentinel: reduce_sentinel,
     singledispatchmethod: _dispatching_method,
 }
@@ -359,7 +368,7 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]  # cloudpickle has no 
         if make is inner._make_skeleton_class:  # cloudpickle leaves out the qualified name
             parts[3] = {**parts[3], "__qualname__": "".join(obj.__qualname__)}
             attributes, slots = rest[0]
-            rest[0] = with_annotations(obj, attributes), slots
+            rest[0] = with_lazy_attributes(obj, attributes), slots
         elif members := {member.name: own for member in obj if (own := _own_attributes(member))}:
             rest[0] = rest[0][0], {_MEMBERS: members}  # cloudpickle ignores the second part of a class's state
         return make, (*parts, self.id_of(obj, id_), extra), *rest

@@ -1,7 +1,11 @@
 """What Python 3.15 has added works in the code of nodes."""
 
+import itertools
+from dataclasses import dataclass
+
 import pytest
 
+from hexdag_lab.pickling import pickler
 from hexdag_lab.serialization.preview import preview_of
 from hexdag_lab.worker.code_inputs import secret_in
 from tests.core.processes import output_of
@@ -161,3 +165,21 @@ def test_a_password_in_a_frozendict_is_a_secret(holder):
     assert secret_in("settings", holder(frozendict(user="ada", password=password))) is not None
     assert secret_in("settings", holder(frozendict(user="ada"))) is None
     assert password not in repr(preview_of(holder(frozendict(password=password))))
+
+
+@pytest.mark.parametrize("arguments", [(), (5,), (0.5, -2)])
+def test_a_counter_goes_on_where_it_was_pickled(arguments):
+    counter = itertools.count(*arguments)
+    next(counter)
+    copy = pickler.loads(pickler.dumps(counter))
+    assert [next(copy), next(copy)] == [next(counter), next(counter)]
+
+
+def test_a_dataclass_has_the_same_pickle_before_and_after_its_docstring_is_read():
+    @dataclass
+    class Totals:
+        units: int
+
+    before = pickler.dumps(Totals(3))
+    assert Totals.__doc__ == "Totals(units: int)"
+    assert pickler.dumps(Totals(3)) == before
