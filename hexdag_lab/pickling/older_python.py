@@ -1,10 +1,14 @@
 """Opens results that an older Python has pickled together with the user's classes.
 
 Their attributes are plain data. Their methods are bytecode that would crash this Python, so each raises an error
-instead. If the process has defined the class again, that one is used, and nothing of this shows.
+instead. If the process has defined the class again, that one is used, and nothing of this shows. A node has only the
+classes that its own code names, so its error has other advice.
 """
 
 import dataclasses
+from collections.abc import Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
 from dis import opmap
 from itertools import batched, dropwhile
 from types import CodeType
@@ -14,6 +18,17 @@ from cloudpickle import cloudpickle as inner
 
 #: What may come before the first RESUME of a function.
 _PREFIXES = {opmap[name] for name in ("COPY_FREE_VARS", "EXTENDED_ARG", "MAKE_CELL", "POP_TOP", "RETURN_GENERATOR")}
+_fix = ContextVar("hexdag_lab_fix_for_old_code", default="define its class again, and then read the result again")
+
+
+@contextmanager
+def advising(fix: str) -> Iterator[None]:
+    """Old methods that are read while this is active name this fix when they are called."""
+    token = _fix.set(fix)
+    try:
+        yield
+    finally:
+        _fix.reset(token)
 
 
 def _is_of_this_python(bytecode: bytes) -> bool:
@@ -23,8 +38,8 @@ def _is_of_this_python(bytecode: bytes) -> bool:
 
 
 def _cannot_run(*arguments: object, **keywords: object) -> NoReturn:
-    # It gets the globals of the function that it replaces, so it can only use builtins.
-    raise RuntimeError("an older Python has stored this code; define its class again, and then read the result again")
+    # It gets the globals of the function that it replaces, so it can only use builtins and constants.
+    raise RuntimeError("_make_code replaces this text")
 
 
 def _make_code(*parts: Any) -> CodeType:
@@ -32,7 +47,10 @@ def _make_code(*parts: Any) -> CodeType:
     bytecode, name, free_variables = parts[6], parts[11], parts[16]
     if _is_of_this_python(bytecode):
         return CodeType(*parts)
-    return _cannot_run.__code__.replace(co_name=name, co_freevars=free_variables)
+    template = _cannot_run.__code__
+    message = f"an older Python has stored this code; {_fix.get()}"
+    constants = tuple(message if isinstance(value, str) else value for value in template.co_consts)
+    return template.replace(co_name=name, co_freevars=free_variables, co_consts=constants)
 
 
 def _builtin_type(name: str) -> Any:

@@ -33,6 +33,7 @@ from hexdag_lab.core.runs.cases import NewCase
 from hexdag_lab.core.runs.files import Files
 from hexdag_lab.core.runs.run import Bookmark
 from hexdag_lab.core.runs.value import ValueRef
+from hexdag_lab.pickling import older_python
 from hexdag_lab.pickling.pickler import Classes, made_of
 from hexdag_lab.pickling.ship import LoadedCode, load, parameters_of, traits_of
 from hexdag_lab.scores.metrics import Metrics
@@ -420,7 +421,8 @@ def read_arguments(
     for node_input in task.inputs:
         if node_input.param is None:  # this edge only sets the order
             continue
-        value = _input_value(node_input, upstream, services)
+        with older_python.advising(_fix_for_old_methods(node_input)):
+            value = _input_value(node_input, upstream, services)
         if node_input.param == MANY:  # it goes to the collector: the parameter that takes many upstreams' results
             collected[node_input.up] = value
         else:
@@ -428,6 +430,13 @@ def read_arguments(
     if task.collector:  # empty if all upstreams that it collects were skipped
         arguments.setdefault(task.collector, dict(sorted(collected.items())))
     return arguments
+
+
+def _fix_for_old_methods(node_input: Input) -> str:
+    """Defining the class again does not help a node whose code never names it. The value has to be stored anew."""
+    if node_input.up:
+        return f"run.rerun({node_input.up!r}) stores that result again, and runs the nodes below it"
+    return f"make the input {node_input.param!r} again, and pass it to run.fork(inputs=…)"
 
 
 def _input_value(node_input: Input, upstream: Mapping[str, AttemptOutcome], services: WorkerServices) -> Any:

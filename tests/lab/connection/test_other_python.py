@@ -7,7 +7,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.dag.code.identity import content_digest
-from hexdag_lab.pickling import ship
+from hexdag_lab.pickling import older_python, ship
 from tests.tools.desk import until
 
 SAID = rf"packed by Python 3\.10, and this is Python 3\.{sys.version_info[1]}.*function of {{}} as it was.*stays"
@@ -233,6 +233,36 @@ def test_data_that_the_text_does_not_show_must_be_unchanged_too(url, define, mon
             run.fork(at=1)
         define_with("50")
         assert run.fork(at=1).wait(20)["limit"].tolist() == [50]
+
+
+WITH_A_CLASS = """
+class Model:
+    def predict(self):
+        return 3
+
+def fit():
+    return Model()
+
+def score(fit):
+    return fit.predict()
+"""
+
+
+def test_a_node_that_calls_an_old_method_names_the_result_to_make_again(url, define, monkeypatch):
+    weekly = define(WITH_A_CLASS)
+    with old_lab(url) as lab:
+        lab.start(hx.Dag.of(weekly.fit, weekly.score), run_id="weekly").wait(20)
+    define(WITH_A_CLASS)
+    with hx.Lab(pool="inline", store=url, owner="dana") as lab:
+        run = lab.attach("weekly")
+        old_bytecode = weekly.Model.predict.__code__.co_code
+        with monkeypatch.context() as then:
+            then.setattr(older_python, "_is_of_this_python", lambda bytecode: bytecode != old_bytecode)
+            run.rerun("score")
+            with pytest.raises(hx.RunFailed, match=r"older Python.*run\.rerun\('fit'\)"):
+                run.wait(20)
+        run.rerun("fit").wait(20)
+        assert run.wait(20)["score"] == 3
 
 
 def test_code_that_only_names_installed_functions_loads_on_any_python(url):
