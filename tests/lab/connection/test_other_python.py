@@ -235,6 +235,37 @@ def test_data_that_the_text_does_not_show_must_be_unchanged_too(url, define, mon
         assert run.fork(at=1).wait(20)["limit"].tolist() == [50]
 
 
+WITH_AN_ENUM = """
+import enum, os
+import numpy as np
+
+class Size(enum.Enum):
+    SMALL = int(os.environ["SMALL"])
+
+def smallest():
+    return int(np.sum(Size.SMALL.value))
+"""
+
+
+def test_what_python_has_added_to_enums_is_no_edit_but_another_value_is(url, define, monkeypatch):
+    monkeypatch.setenv("SMALL", "1")
+    with pytest.MonkeyPatch.context() as then:
+        then.setattr(content_digest, "_release", lambda module: f"{module}==0.1".encode())
+        weekly = define(WITH_AN_ENUM)
+        del weekly.Size._hashable_values_, weekly.Size._unhashable_values_map_
+        with old_lab(url) as lab:
+            lab.start(hx.Dag.of(weekly.smallest), run_id="weekly").wait(20)
+    with hx.Lab(pool="inline", store=url, owner="dana") as lab:
+        run = lab.attach("weekly")
+        monkeypatch.setenv("SMALL", "2")
+        define(WITH_AN_ENUM)
+        with pytest.raises(hx.Refused, match=SAID.format("smallest")):
+            run.fork(at=1)
+        monkeypatch.setenv("SMALL", "1")
+        define(WITH_AN_ENUM)
+        assert run.fork(at=1).wait(20) == {"smallest": 1}
+
+
 WITH_A_CLASS = """
 class Model:
     def predict(self):

@@ -24,6 +24,8 @@ MAX_OBJECTS = 300  #: that are visited for one definition, since a library's obj
 MAX_ITEMS = 50  #: of one container that are searched for functions
 
 _SCALARS = (str, bytes, int, float, bool, type(None))
+#: The names of Python's own attributes begin so. An enum of Python 3.11 lacks the last two, and must still be equal.
+_OF_PYTHON = ("__", "_abc_", "_hashable_values_", "_unhashable_values_map_")
 
 
 class SourceWriter(Protocol):
@@ -112,7 +114,7 @@ def _parts_of_function(
 def _attributes_of(holder: Any) -> dict[str, Any]:
     """Return the attributes of an object or a class, without Python's own. No `__getattr__` is called."""
     attributes = vars(holder) if isinstance(holder, type) else object.__getattribute__(holder, "__dict__")
-    return {name: value for name, value in attributes.items() if not name.startswith(("__", "_abc_"))}
+    return {name: value for name, value in attributes.items() if not name.startswith(_OF_PYTHON)}
 
 
 def _parts(values: Mapping[str, Any], *, is_users: bool) -> list[_Part]:
