@@ -400,8 +400,8 @@ class Shipping:
 
     def check_python(self, run: str, specs: Iterable[NodeSpec]) -> None:
         """Raises `Refused` if the code of a node is from another minor version of Python, and cannot run here."""
-        if found := self.find_other_python(specs):
-            node, problem = found
+        if obstacle := self.find_other_python(specs):
+            node, problem = obstacle
             fix = f"first define the function of {node} as it was, to pack it again; the run stays as it is"
             raise Refused(f"the code of run {run} {problem}", rule="other-python", fix=fix)
 

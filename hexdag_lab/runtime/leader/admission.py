@@ -106,10 +106,10 @@ def _refusal_of_revert(message: ms.Message, state: RunState, shipping: Shipping)
         return None
     if message.id in state.proposals:  # it was sent twice, and the core repeats its answer
         return None
-    found = shipping.find_other_python(to_run_after_revert(state, message.changeset))
-    if found is None:
+    obstacle = shipping.find_other_python(to_run_after_revert(state, message.changeset))
+    if obstacle is None:
         return None
-    node, problem = found
+    node, problem = obstacle
     text = f"run {state.run} cannot go back: the code of {node} would have to run, but it {problem}"
     fix = f"define the function of {node} as it was, and pass that to run.reload; the run stays at v{state.version}"
     return Refused(text, rule="other-python", fix=fix)
