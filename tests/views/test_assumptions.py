@@ -10,6 +10,7 @@ import hexdag_lab as hx
 from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.lab.readings import await_readings
 from hexdag_lab.lab.rules import check_answers
+from hexdag_lab.views.model import outcomes
 from hexdag_lab.views.model.assumption_box import preview_of_proposal
 from hexdag_lab.views.model.changed_findings import changed_findings
 from hexdag_lab.views.model.finding import BEFORE_RULES, finding_line, finding_of, proposed_finding
@@ -96,6 +97,7 @@ def test_a_decision_moves_what_its_preview_and_its_card_have_shown(lab, serve, t
     assert (run.result("total"), run.result("double"), len(server.asked)) == (121, 242, calls)
     until(lambda: (tmp_path / "HEXDAG.md").exists() and preview["line"] in (tmp_path / "HEXDAG.md").read_text())
     assert lines_of(run)["north"]["standing"] == "decided"
+    assert outcomes.versions(run.state)[-1].change == f'Decide north = "{OTHER}" for all answers'
 
     decide(lab, run, option="counts", only="total")
     line = lines_of(run)["north"]

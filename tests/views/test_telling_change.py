@@ -35,12 +35,22 @@ def line(now, then):
         (
             {"best": "pro", "plans": PLANS},
             {"best": "plus", "plans": PLANS.assign(a=0, b=0)},
-            "best: pro → plus; in all, 6 of 9 values, another text",
+            "best: pro → plus; 6 of 9 values differ",
         ),
         (
             {"total": 8713, "plans": PLANS[1:]},
             {"total": 10415, "plans": PLANS},
-            "total: 8,713 → 10,415; in all, 1 of 7 values, 1 row new",
+            "total: 8,713 → 10,415; 1 of 7 values differs, 1 row new",
+        ),
+        (
+            {"plans": PLANS, "total": 45},
+            {"plans": PLANS.assign(a=0, b=0), "total": 24},
+            "total: 45 → 24; 7 of 10 values differ",
+        ),
+        (
+            {"best": "pro", "plans": PLANS, "without_plan": 307},
+            {"best": "pro", "plans": PLANS.assign(a=0, b=0), "without_plan": 326},
+            "best stays pro; 7 of 10 values differ",
         ),
     ],
 )

@@ -168,7 +168,7 @@ def _decision(view: RunView, options: Mapping[str, Mapping[str, str]], line: str
     answers: list[MovedAnswer] = []
     for place, each in enumerate(moved):
         node, outcome = each["node"], each["outcome"]
-        is_summary = outcome["state"] == "changed" and not outcome["then"]
+        shows_result = outcome["is_summary"] and place < MAX_UNFOLDED
         answers.append(
             {
                 "node": node,
@@ -176,7 +176,7 @@ def _decision(view: RunView, options: Mapping[str, Mapping[str, str]], line: str
                 "now": outcome["now"],
                 "then": outcome["then"],
                 "error": outcome["text"] if outcome["state"] == "failed" else "",
-                "result": preview_parts(view, options, node) if is_summary and place < MAX_UNFOLDED else [],
+                "result": preview_parts(view, options, node) if shows_result else [],
             }
         )
     return {

@@ -34,6 +34,8 @@ def versions(state: RunState) -> tuple[VersionRow, ...]:
 def version_row(state: RunState, version: Version) -> VersionRow:
     proposal = state.proposals.get(version.proposal) if version.proposal else None
     change = proposal.summary if proposal else counted(len(version.dag), "node")
+    if proposal and proposal.changeset.intent.choice is not None:  # "~2 nodes" would not say what was decided
+        change = clean(proposal.changeset.title, 120)
     votes = _votes(proposal, state) if proposal else ""
     by = proposal.byline if proposal else version.by
     reason = clean(masked_words(version.reason), 80)

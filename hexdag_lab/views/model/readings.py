@@ -38,6 +38,7 @@ class ReadingOutcome(TypedDict):
     label: str  # "lost", or "6 of 9 values"
     now: str  # "174"; empty if no single value stands for the change
     then: str
+    is_summary: bool  # whether more has changed than `now` and `then` show
 
 
 class PreviewedAnswer(TypedDict):
@@ -132,7 +133,14 @@ def _outcome(view: RunView, node: str, present: Computed | None, tried: Tried | 
     if is_same_value and _digests(present)[2] == _digests(tried)[2]:
         return _bare("same")
     if (change := _change(view, node, present, tried)) is not None:
-        return {"state": "changed", "text": change.text, "label": change.label, "now": change.now, "then": change.then}
+        return {
+            "state": "changed",
+            "text": change.text,
+            "label": change.label,
+            "now": change.now,
+            "then": change.then,
+            "is_summary": bool(change.rest) or not change.then,
+        }
     if is_same_value:  # only its warnings differ
         return _bare("same")
     has_same_rows = present.result.unordered and present.result.unordered == tried.result.unordered
@@ -140,7 +148,7 @@ def _outcome(view: RunView, node: str, present: Computed | None, tried: Tried | 
 
 
 def _bare(state: ReadingState, text: str = "") -> ReadingOutcome:
-    return {"state": state, "text": text, "label": text, "now": "", "then": ""}
+    return {"state": state, "text": text, "label": text, "now": "", "then": "", "is_summary": state == "changed"}
 
 
 def _digests(computed: Computed) -> tuple[str, ...]:

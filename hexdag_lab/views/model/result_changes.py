@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import takewhile
 from typing import NamedTuple
 
 from hexdag_lab.core.base.wording import counted
@@ -34,12 +35,19 @@ class TellingChange(NamedTuple):
     label: str
     now: str = ""
     then: str = ""
+    rest: str = ""  #: how much differs in the whole result, if the value is only its headline
 
     @property
     def text(self) -> str:
-        if self.now == self.then:
-            return self.label
-        return ": ".join(filter(None, (self.label, f"{self.now or 'nothing'} → {self.then or 'nothing'}")))
+        return "; ".join(filter(None, (self._value_text, self.rest)))
+
+    @property
+    def _value_text(self) -> str:
+        if self.now != self.then:
+            return ": ".join(filter(None, (self.label, f"{self.now or 'nothing'} → {self.then or 'nothing'}")))
+        if self.now:
+            return f"{self.label} stays {self.now}"
+        return self.label
 
 
 def compare_results(later: Sequence[ResultPart], earlier: Sequence[ResultPart]) -> ResultChanges:
@@ -66,18 +74,34 @@ def most_telling_change(later: Sequence[ResultPart], earlier: Sequence[ResultPar
     ]
     if 0 < len(changes) <= MAX_SINGLED and not shapes and not counts["cut"]:
         return _largest(changes)
-    # A value beside the tables, such as a total or a winner, is usually what was asked for.
-    headlines = [change for part, old in pairs if "table" not in part for change in _changed_values(part, old)]
-    values = f"{counts['changed values']:,} of {counted(counts['values'], 'shown value' if counts['cut'] else 'value')}"
-    has_all_changed = counts["changed values"] == counts["values"]
-    if changes and has_all_changed and not headlines:  # the count alone would be the same for each option
+    changed_count = counts["changed values"]
+    values = f"{changed_count:,} of {counted(counts['values'], 'shown value' if counts['cut'] else 'value')}"
+    if (headline := _headline(pairs)) is not None:
+        verb = "differs" if changed_count == 1 else "differ"
+        clauses = [f"{values} {verb}"] if changed_count else []
+        rest = ", ".join([*clauses, *shapes])
+        if rest or headline.now != headline.then:
+            return headline._replace(rest=rest)
+    if changes and changed_count == counts["values"]:  # the count alone would be the same for each option
         values += f" ({_largest(changes).text})"
-    clauses = [values] if counts["changed values"] else []
+    clauses = [values] if changed_count else []
     clauses += [*shapes, *(f"another {noun}" for noun in ("chart", "text") if counts[f"{noun}s"])]
     label = ", ".join(clauses)
-    if headlines:
-        label = f"{_largest(headlines).text}; in all, {label}"
     return TellingChange(label) if label else None
+
+
+def _headline(pairs: Sequence[tuple[ResultPart, ResultPart]]) -> TellingChange | None:
+    """Return the value beside the tables that was probably asked for, such as a total or a winner.
+
+    Values before the first table count even if they stay, because a later one is often a side figure."""
+    leading_pairs = list(takewhile(lambda pair: all(map(_is_quotable, pair)), pairs))
+    candidates = leading_pairs or [(part, old) for part, old in pairs if "table" not in part]
+    if changes := [change for part, old in candidates for change in _changed_values(part, old)]:
+        return _largest(changes)
+    if not leading_pairs:
+        return None
+    first_part, _ = leading_pairs[0]
+    return TellingChange(first_part["name"] or "the first value", first_part["text"], first_part["text"])
 
 
 def _is_quotable(part: ResultPart) -> bool:
@@ -105,7 +129,8 @@ def _largest(changes: Sequence[TellingChange]) -> TellingChange:
 
 def _size_of(change: TellingChange) -> float:
     """Return the share by which a number has moved. A text, such as the name of a winner, has changed wholly."""
-    old, new = (_NUMBER.search(text.replace(",", "").replace("\N{MINUS SIGN}", "-")) for text in change[1:])
+    texts = change.now, change.then
+    old, new = (_NUMBER.search(text.replace(",", "").replace("\N{MINUS SIGN}", "-")) for text in texts)
     if old is None or new is None:
         return 1.0
     now, then = float(old[0]), float(new[0])

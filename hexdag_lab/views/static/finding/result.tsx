@@ -23,6 +23,7 @@ type Props = {
 type PartProps = Omit<Props, "parts"> & { part: ResultPart };
 
 const SHORT_TEXT = 80; // characters of a text that stands beside other parts
+const SHORT_WORD = 24; // characters of a named text, such as a winner, that is as large as a number
 
 export function Result({ parts, ...rest }: Props) {
   if (!parts.length) return null;
@@ -38,9 +39,10 @@ export function Result({ parts, ...rest }: Props) {
 function Part(props: PartProps) {
   const { part, sides, isPreview } = props;
   const isShort = part.kind === "text" && part.text.length <= SHORT_TEXT && !part.text.includes("\n");
+  const isWord = isShort && Boolean(part.name) && part.text.length <= SHORT_WORD;
   const since = sides && !isPreview && part.change === "has changed" ? ` since ${sides[1]}` : "";
   return (
-    <div class={`result-part is-${isShort ? "short" : part.kind}`}>
+    <div class={`result-part is-${isWord ? "word" : isShort ? "short" : part.kind}`}>
       {((part.name && part.has_heading !== false) || part.change) && (
         <p class="part-name">
           {part.name && <b dir="auto">{part.name}</b>} {part.change && <span>{part.change + since}</span>}
