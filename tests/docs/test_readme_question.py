@@ -15,12 +15,13 @@ def prices(homes, average: Annotated[Literal["median", "mean"], "Which average?"
     return round(homes["median_house_value"].agg(average))
 """
 CHECK = "print(result - homes['median_house_value'].median())"
+NEW_WORDS = "The means differ too."
 
 
 def test_it_gets_a_checked_answer_and_neither_a_decision_nor_a_restart_is_paid_for(tmp_path):
     asking = [ANALYSTS, QUESTION, "print('asked', prices.result(), prices.explanation())"]
     tries = [Say(calls=[("run_python", {"code": code})]) for code in (CODE, CHECK)]
-    script = in_order(tries[0], Say("They differ."), tries[1], Say(APPROVE))
+    script = in_order(tries[0], Say("They differ."), tries[1], Say(APPROVE), Say(NEW_WORDS), Say(APPROVE))
     with StrictProvider(script) as provider:
         first = printed_by([*asking, DECISION, "lab.close()"], tmp_path)
         restarted = printed_by([*asking, "lab.close()"], tmp_path)
@@ -28,6 +29,7 @@ def test_it_gets_a_checked_answer_and_neither_a_decision_nor_a_restart_is_paid_f
     assert "206856" in first.splitlines()
     assert "asked 206856" in restarted
     assert '`average = "mean"`' in (tmp_path / "0/HEXDAG.md").read_text("utf-8")
-    assert "206,856" in (tmp_path / "0/report.html").read_text("utf-8")
-    assert [asked.status for asked in provider.asked] == [200] * 4
+    report = (tmp_path / "0/report.html").read_text("utf-8")
+    assert ("206,856" in report, NEW_WORDS in report) == (True, True)
+    assert [asked.status for asked in provider.asked] == [200] * 6  # the last two are for the report's words
     assert list(provider.asked[0].tools) == ["run_python"]  # OpenAI refuses the name "python"
