@@ -168,7 +168,7 @@ def test_results_are_seen_a_failed_node_is_mended_from_its_panel_and_versions_ar
     shows(page, "float64")
     page.get_by_role("button", name="1 failed", exact=True).click()
     panel = page.get_by_role("region", name="Node train_0")
-    panel.get_by_text("ZeroDivisionError: float division by zero").first.wait_for()
+    panel.get_by_text("ZeroDivisionError: division by zero").first.wait_for()
     panel.get_by_role("button", name="Change parameters…").click()
     panel.get_by_label("rate").fill("0.5")
     panel.get_by_role("button", name="Run with these").click()

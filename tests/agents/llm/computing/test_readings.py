@@ -122,7 +122,7 @@ def test_an_answer_that_reads_the_clock_is_compared_with_a_new_run_of_the_presen
 
 @pytest.mark.parametrize(
     ("code", "error"),
-    [(code_of("6 // (north == 'counts')"), "ZeroDivisionError: integer"), (NEVER_ENDS, "TimeoutError")],
+    [(code_of("6 // (north == 'counts')"), "ZeroDivisionError: division by zero"), (NEVER_ENDS, "TimeoutError")],
 )
 def test_a_failing_option_has_its_error_and_is_not_run_again(lab, serve, code, error):
     run, _ = answered(lab, serve, nodes=[question(timeout=4)], code=code)
