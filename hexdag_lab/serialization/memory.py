@@ -116,8 +116,9 @@ def sealed(buffers: Sequence[Any]) -> tuple[Any, ...]:
         return tuple(buffers)
     import fcntl
 
+    made, end = [], 0
     try:
-        file, made, end = _file_in_memory(), [], 0
+        file = _file_in_memory()
         for source in map(bytes_of, buffers):
             made.append(Sealed(file, end + -end % mmap.PAGESIZE, source.nbytes))
             end = made[-1].offset

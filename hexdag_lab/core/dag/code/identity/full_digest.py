@@ -239,7 +239,8 @@ class FullDigest(ContentDigest):
         remaining = list(attributes)
         while remaining and self.is_own_module(value) and remaining[0] in vars(value):
             attribute = remaining.pop(0)
-            name, value = f"{name}.{attribute}", resolved(vars(value)[attribute])
+            name = f"{name}.{attribute}"
+            value = resolved(vars(value)[attribute])
         if not remaining and self.is_own_module(value):  # passed on as a whole, so any member may be used
             for member_name, member in self.members_of(value).items():
                 yield f"{name}.{member_name}", member
