@@ -17,11 +17,10 @@ from . import kept_answers
 from .changeset import Changeset, Handling
 from .code.identity.function_code import Code
 from .code.identity.reached_names import MOST_NAMES
-from .code.source import cell_order
+from .code.source import cell_order, unshown_data
 from .code.source.capture import source_of_node
 from .code.source.pieces import edited_defaults, same_source
 from .code.source.text_nodes import is_text, own_params
-from .code.source.unshown_data import names_with_unshown_data
 from .dag import Dag
 from .keys import under_first_scheme
 from .node import NOT_READ, Node, NodeSpec, all_current, current, spec_of, variant
@@ -82,7 +81,7 @@ def same_but_for_libraries(stored: NodeSpec, live: NodeSpec) -> bool:
     if not changed or len(stored.code.reached) >= MOST_NAMES:
         return False
     # The text does not show data, so their digests have to tell.
-    return changed.isdisjoint(names_with_unshown_data(live))
+    return changed.isdisjoint(unshown_data.names_with_unshown_data(live))
 
 
 def with_current_code(dag: Dag) -> Dag:
