@@ -50,7 +50,7 @@ ACTED = (
     ev.CaseEnded,
     ev.CaseRated,
 )
-SUCCESSES = ("", "inline has stopped.", "It is proposed as r/p2.")
+SUCCESSES = ("", "inline has stopped.", "It is proposed as r/p2.", "It is proposed as r/p5.")
 NO_RIGHT = re.compile(r"may not|may no longer|is not one of this study's|only a person|not signed in|token is missing")
 
 

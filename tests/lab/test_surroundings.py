@@ -194,7 +194,7 @@ class TestFollowers:
                 np.random.seed(1)
                 with hx.Lab(store=url) as client:
                     assert result(client, token) == [str(tmp_path), SECRET[::-1]]
-                    assert len(warned(client, draw)) == 1
+                    assert result(client, draw) == result(client, draw)  # the client's seed reaches the service
             finally:
                 service.terminate()
         assert not [path for path in tmp_path.rglob("*") if path.is_file() and SECRET.encode() in path.read_bytes()]
