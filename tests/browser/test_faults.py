@@ -186,7 +186,10 @@ def test_a_page_goes_on_when_bokeh_loses_a_callback(
     tell = DocumentCallbackManager.trigger_on_change
 
     def lossy(self: Any, event: Any) -> None:
-        if not isinstance(event, SessionCallbackAdded) or threading.current_thread() is served.serving.thread:
+        thread = threading.current_thread()
+        # Bokeh applies a page's message on a thread of its loop, and holds the document's lock meanwhile.
+        is_of_server = thread is served.serving.thread or thread.name.startswith("asyncio_")
+        if is_of_server or not isinstance(event, SessionCallbackAdded):
             tell(self, event)
 
     monkeypatch.setattr(DocumentCallbackManager, "trigger_on_change", lossy)
