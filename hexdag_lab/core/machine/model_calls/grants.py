@@ -156,7 +156,7 @@ def record_ends(step: Step, report: CallReport) -> None:
         if receipt.is_bill:
             _record_bill(step, receipt)
         elif (reservation := reservation_of(step.state, receipt.id)) is not None:
-            priced_receipt = with_assumed_price(step.state, receipt)
+            priced_receipt = with_assumed_price(step.state, receipt) if receipt.price is None else receipt
             _record(step, reservation, _with_reserved_price(priced_receipt, reservation))
     if released := tuple(id_ for id_ in report.unsent if reservation_of(step.state, id_) is not None):
         step.emit(ev.CallsReserved, released=released)
@@ -331,7 +331,8 @@ def _reservation_for(state: RunState, intent: CallIntent, source: CallSource, no
     """Builds the reservation for an announced model call: its expected cost, or the recorded answer to replay."""
     source = replace(source, item=intent.item, agent=intent.agent, payer=intent.payer)
     seconds = intent.seconds + AGENT_GRACE if intent.agent else MAX_CALL_SECONDS
-    amount = amount_of(state, intent)
+    has_plain_price = intent.amount is not None and not state.ledger.rates  # as nearly all calls have
+    amount = intent.amount if has_plain_price else amount_of(state, intent)
     reservation = CallReservation(
         intent.id, source, intent.model, intent.host, amount, now + seconds, place=intent.place, step=intent.step
     )
