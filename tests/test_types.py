@@ -85,6 +85,7 @@ hx.LLMAgent("x", output="json")  # wrong
 
 
 @pytest.mark.slow
+@pytest.mark.timeout(600)  # without a cache, mypy reads the whole package
 def test_mypy_finds_each_mistake_in_a_program_and_nothing_else(tmp_path):
     (tmp_path / "program.py").write_text(PROGRAM)
     command = [sys.executable, "-m", "mypy", "--strict", "--no-error-summary", str(tmp_path / "program.py")]

@@ -198,8 +198,9 @@ def test_a_folded_box_a_stack_and_the_last_row_of_a_table_count_their_stale_node
         graphs.finished_sites(run)
         graph = graph_at(pages, address, screen)
         head = unfold(graph, "Audit Graz", is_open=False)
-        unfold(graph, "Ten sites")
-        unfold(graph, "Four fits")
+        for title in ("Ten sites", "Four fits"):  # only a box that was opened by hand stays so with less room
+            unfold(graph, title, is_open=False)
+            unfold(graph, title)
         expect(graph).not_to_contain_text("stale")
         graphs.edit_alert(run)
         expect(head).to_contain_text("2 nodes · 2 stale")
