@@ -58,7 +58,7 @@ class CodeAnswer:
         source: Defines a function with the node's name, and the imports, helpers and constants that it uses.
             Empty if the agent has answered in words alone.
         words: What the agent has said after it had seen the result.
-        question: The digest of the question that it answers; see `core.machine.answers.question_digest`.
+        question: The digest of the question that it answers; see `tasks.question_digest`.
         notes: The digest of the notes that the agent had read.
         sandbox: The arguments of the `hx.Sandbox` in which the code runs. None if the owner has turned that off.
         source_digest: That of the code for which the words were written. A person may have edited `source` since.

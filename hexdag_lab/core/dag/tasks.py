@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import keyword
 from collections.abc import Callable, Collection, Container, Iterable, Mapping
+from hashlib import sha256
 from itertools import chain, count
 from typing import Any, NamedTuple
 from unicodedata import category, normalize
 from unicodedata import name as unicode_name
 
+from hexdag_lab.core.base.canon import canonical
 from hexdag_lab.core.base.errors import NoRetry, SchemaError
 from hexdag_lab.core.base.field_types import brief
 from hexdag_lab.core.base.secrets import masked_words
@@ -16,6 +18,7 @@ from hexdag_lab.core.base.titles import as_title
 from hexdag_lab.core.base.wording import first_few
 
 from .node import NodeSpec
+from .structure.entry import Entry
 
 TITLE, TEXT = "title", "task"  #: the parameters of a task
 RESULTS = "results"  #: the parameter that collects the results of its upstreams
@@ -180,3 +183,16 @@ def title_for(title: str | None, text: str) -> str:
     # A node's name comes from its title, and no reader could mask a key there.
     given = masked_words(title) if isinstance(title, str) else title
     return as_title(given) or as_title(" ".join(masked_words(text).split()[:TITLE_WORDS]))
+
+
+def question_digest(entry: Entry) -> str:
+    """Identify what a node asks: its text, its parameters and the names of its inputs, but not their values."""
+    spec = entry.spec
+    params = dict(spec.data)
+    if is_task(spec):
+        params.pop(TITLE, None)  # it is only for people
+    # It stays the same question if a variable takes the place of a node, as after *Take the code*.
+    inputs = {param: source.removeprefix(f"{spec.name}.") for param, source in spec.inputs.items()}
+    wires = (wire for wire in entry.wires if wire.param is not None and spec.inputs.get(wire.param) != wire.up)
+    question = (spec.code.digest, spec.agent, params, inputs, tuple(sorted((wire.param, wire.up) for wire in wires)))
+    return sha256(canonical(question)).hexdigest()

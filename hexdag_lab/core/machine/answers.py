@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from hashlib import sha256
 from itertools import chain, takewhile
 
-from hexdag_lab.core.base.canon import canonical
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.wording import listed
 from hexdag_lab.core.dag import asked
@@ -14,7 +12,7 @@ from hexdag_lab.core.dag.answer import NO_FENCE, CodeAnswer, InputMark
 from hexdag_lab.core.dag.code.display import exported_answers
 from hexdag_lab.core.dag.dag import Dag, Entry
 from hexdag_lab.core.dag.node import NodeSpec
-from hexdag_lab.core.dag.tasks import ESCAPED_INPUTS, TITLE, is_task
+from hexdag_lab.core.dag.tasks import ESCAPED_INPUTS, question_digest
 from hexdag_lab.core.dag.wiring import MANY
 from hexdag_lab.core.runs.computation import TRY_SECONDS, AnswerAbove, Computation, SentBack, rows_digest
 from hexdag_lab.core.runs.inputs import names_no_input, servers_of, shared_inputs, taken_by_parameter
@@ -69,19 +67,6 @@ def is_untried_copy(state: RunState, name: str) -> bool:
         return False
     records = chain([state.nodes], (version.nodes for version in reversed(state.versions)))
     return not any(name in nodes and nodes[name].state is NodeState.SUCCEEDED for nodes in records)
-
-
-def question_digest(entry: Entry) -> str:
-    """Identify what a node asks: its text, its parameters and the names of its inputs, but not their values."""
-    spec = entry.spec
-    params = dict(spec.data)
-    if is_task(spec):
-        params.pop(TITLE, None)  # it is only for people
-    # It stays the same question if a variable takes the place of a node, as after *Take the code*.
-    inputs = {param: source.removeprefix(f"{spec.name}.") for param, source in spec.inputs.items()}
-    wires = (wire for wire in entry.wires if wire.param is not None and spec.inputs.get(wire.param) != wire.up)
-    question = (spec.code.digest, spec.agent, params, inputs, tuple(sorted((wire.param, wire.up) for wire in wires)))
-    return sha256(canonical(question)).hexdigest()
 
 
 def takes_all_inputs(state: RunState, entry: Entry) -> bool:

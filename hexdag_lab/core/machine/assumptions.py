@@ -10,8 +10,8 @@ from collections.abc import Iterable
 
 from hexdag_lab.core.dag.deciding import KnownAssumption, assumptions_of
 from hexdag_lab.core.dag.rules import decided_lines
+from hexdag_lab.core.dag.tasks import question_digest
 
-from . import answers
 from .proposals.answer_reviews import answer_in
 from .rules import rules_of_task, writes_rules
 from .state import RunState
@@ -81,7 +81,9 @@ def _merged(state: RunState, version: int, by_node: dict[str, KnownAssumption], 
     def authority(node: str) -> tuple[bool, ...]:
         known = by_node[node]
         # An answer that was being replaced may have missed a decision.
-        is_up_to_date = answers.has_fitting_answer(then.dag.entries[node], records[node])
+        entry = then.dag.entries[node]
+        answer = entry.spec.answer
+        is_up_to_date = answer is not None and answer.is_for(question_digest(entry), records[node].notes.texts)
         return is_up_to_date, known.decided is not None, known.decided in known.options, known.decided == line
 
     are_equal = len(set(by_node.values())) == 1  # as is usual, and quicker to tell

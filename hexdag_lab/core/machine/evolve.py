@@ -75,7 +75,7 @@ from .steps.evolve_restarts import RESTARTS
 from .steps.evolve_steps import STEPS, without_ended_waits
 from .steps.record import StepRecord
 from .studies import evolve_studies
-from .trials import evolve_record, reading_queue
+from .trials import evolve_readings, evolve_record
 from .trials.record import WHOLE_PROPOSAL, TrialRecord
 
 REMEMBERED = 4  #: earlier submissions of a node whose executions may still be reported
@@ -776,7 +776,7 @@ def _evolver_tables() -> Iterator[Mapping[type, Evolver]]:
     yield {ev.ResultsHidden: hiding.results_hidden}
     yield evolve_rules.RULE_EVOLVERS
     yield evolve_queue.QUEUES
-    yield reading_queue.READINGS
+    yield evolve_readings.READINGS
     yield dict.fromkeys((ev.ChangeWentWrong, ev.OutcomeRecorded), evolve_watches.verdict_reached)
     yield evolve_tests.CASE_TESTS
     yield evolve_studies.STUDIES

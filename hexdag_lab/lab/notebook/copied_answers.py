@@ -22,7 +22,8 @@ from hexdag_lab.core.dag.answer import OFFERED_NOTES, CodeAnswer, notes_digest, 
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.notes import NodeNote
 from hexdag_lab.core.dag.structure.entry import Entry
-from hexdag_lab.core.machine.answers import inherited_answer, is_untried_copy, question_digest
+from hexdag_lab.core.dag.tasks import question_digest
+from hexdag_lab.core.machine.answers import inherited_answer, is_untried_copy
 from hexdag_lab.core.machine.discussion.follow_ups import version_of_answer
 from hexdag_lab.core.machine.notes.older import dated_notes
 from hexdag_lab.core.machine.proposals.answer_reviews import hidden_nodes

@@ -22,6 +22,7 @@ from hexdag_lab.core.machine.proposals.lineage import (
     may_try_again,
     task_of,
     task_of_turn,
+    why_settled,
 )
 from hexdag_lab.core.machine.proposals.lineage import is_revisable as is_revisable
 from hexdag_lab.core.machine.state import RunState
@@ -30,9 +31,6 @@ from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.core.proposals.turn import MAX_MESSAGE, MAX_REPAIRS, MAX_REVISIONS, AgentTurn
 from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.core.votes.agent import Role, Seat
-from hexdag_lab.core.votes.ballot import Choice
-
-_ACCEPTED = (ProposalState.APPROVED, ProposalState.APPLIED)
 
 
 @last_answer
@@ -248,16 +246,4 @@ def _why_needless(state: RunState, turn: AgentTurn) -> str:
         return "the graph has changed since the check"
     if turn.occasion == "revision":
         return why_settled(state.proposals[turn.proposal])
-    return ""
-
-
-def why_settled(proposal: Proposal) -> str:
-    """Why a proposal needs no revision, whatever was requested; empty if it may."""
-    if proposal.state in (*_ACCEPTED, ProposalState.WITHDRAWN, ProposalState.SUPERSEDED):
-        return f"its proposal is {proposal.state.lower()}"
-    if proposal.edited_by:
-        return "a person has edited its proposal"
-    choices = {ballot.choice for ballot in proposal.ballots_of_people}
-    if proposal.terminal and Choice.REJECT in choices and Choice.REQUEST_CHANGES not in choices:
-        return "a person has rejected its proposal"
     return ""

@@ -13,7 +13,8 @@ from hexdag_lab.core.dag.code.display.exported_answers import IsTaken, as_functi
 from hexdag_lab.core.dag.code.secrets import masked_code
 from hexdag_lab.core.dag.dag import Dag, Entry
 from hexdag_lab.core.dag.node import NodeSpec
-from hexdag_lab.core.machine.answers import computes, question_digest, why_words_are_stale
+from hexdag_lab.core.dag.tasks import question_digest
+from hexdag_lab.core.machine.answers import computes, why_words_are_stale
 from hexdag_lab.core.machine.proposals.answer_reviews import answer_in, approvers_of, failed_reviewers, review_of
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal

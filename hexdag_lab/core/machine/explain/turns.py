@@ -8,9 +8,9 @@ from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.wording import shortened
 from hexdag_lab.core.machine.discussion.events import TurnBegan, TurnEnded
-from hexdag_lab.core.machine.discussion.turns import why_settled
 from hexdag_lab.core.machine.proposals import apply_proposal, tool_votes
 from hexdag_lab.core.machine.proposals import conflicts as proposal_conflicts
+from hexdag_lab.core.machine.proposals.lineage import why_settled
 from hexdag_lab.core.machine.proposals.lost_work import lost_proposals
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState

@@ -16,9 +16,9 @@ from hexdag_lab.core.base.secrets import masked_text
 from hexdag_lab.core.base.wording import listed, shortened, span
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
-from hexdag_lab.core.machine.discussion.turns import why_settled
 from hexdag_lab.core.machine.execution.holds import holders, holds_after, may_hold_below
 from hexdag_lab.core.machine.execution.run_control import end_run
+from hexdag_lab.core.machine.proposals.lineage import why_settled
 from hexdag_lab.core.machine.questions.questions import open_question
 from hexdag_lab.core.machine.queues.table import is_source, is_stage
 from hexdag_lab.core.machine.state import AgentHold, RunState

@@ -5,12 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.core.proposals.turn import MAX_REVISIONS, AgentTurn
 from hexdag_lab.core.runs.plan import only_gets_inputs
 from hexdag_lab.core.votes.ballot import Choice
 
 PlanningTask = tuple[str, str]  #: the occasion and the node of a first plan or a repair
+
+_ACCEPTED = (ProposalState.APPROVED, ProposalState.APPLIED)
 
 
 def forerunners(state: RunState, proposal: Proposal) -> Iterator[Proposal]:
@@ -112,3 +114,15 @@ def _is_awaited(state: RunState, proposal: Proposal) -> bool:
 
 def has_revisions_left(state: RunState, proposal: Proposal) -> bool:
     return count_revisions(state, proposal) < MAX_REVISIONS
+
+
+def why_settled(proposal: Proposal) -> str:
+    """Why a proposal needs no revision, whatever was requested; empty if it may."""
+    if proposal.state in (*_ACCEPTED, ProposalState.WITHDRAWN, ProposalState.SUPERSEDED):
+        return f"its proposal is {proposal.state.lower()}"
+    if proposal.edited_by:
+        return "a person has edited its proposal"
+    choices = {ballot.choice for ballot in proposal.ballots_of_people}
+    if proposal.terminal and Choice.REJECT in choices and Choice.REQUEST_CHANGES not in choices:
+        return "a person has rejected its proposal"
+    return ""

@@ -6,12 +6,8 @@ code, with options that this code lists, so whoever can see a run may ask for on
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
-from dataclasses import replace
-from typing import Any
+from collections.abc import Iterator
 
-from hexdag_lab.core.base.frozen import FrozenDict
-from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.deciding import answer_with
 from hexdag_lab.core.machine import effects as ef
 from hexdag_lab.core.machine import events as ev
@@ -26,9 +22,8 @@ from hexdag_lab.core.runs.computation import RUNS_ANSWER
 from hexdag_lab.core.runs.run import SETTLED, NodeState, Trial, Tried
 from hexdag_lab.core.runs.sandbox import Sandbox
 
-from .evolve_record import with_record
 from .readings import can_read, reading_id
-from .record import TrialPlan, TrialRecord
+from .record import TrialPlan
 
 
 def ask(step: Step, id_: str, plan: TrialPlan) -> None:
@@ -140,24 +135,3 @@ def _cancel(step: Step, id_: str, why: str) -> None:
 
 def note_reading(step: Step, id_: str, name: str, tried: Tried) -> None:
     step.emit(ev.ReadingMoved, trial=id_, node=name, tried=tried)
-
-
-# -- parts of `evolve`
-
-
-def _asked(state: RunState, event: ev.ReadingAsked) -> RunState:
-    waiting = FrozenDict(dict.fromkeys(event.plan.nodes, Tried(NodeState.WAITING, 0)))
-    trial = Trial("", event.at, b"", sample=False, number=event.seq, nodes=waiting)
-    record = TrialRecord(event.plan, Changeset.on(state.dag), state.version, was_resting=False)
-    state = with_record(state, event.trial, record)
-    return state._replace(trials=state.trials.updated({event.trial: trial}), readings=(*state.readings, event.trial))
-
-
-def _moved(state: RunState, event: ev.ReadingMoved) -> RunState:
-    trial = state.trials[event.trial]
-    trial = replace(trial, nodes=trial.nodes.updated({event.node: event.tried}))
-    readings = tuple(id_ for id_ in state.readings if id_ != event.trial or not trial.over)
-    return state._replace(trials=state.trials.updated({event.trial: trial}), readings=readings)
-
-
-READINGS: dict[type, Callable[[RunState, Any], RunState]] = {ev.ReadingAsked: _asked, ev.ReadingMoved: _moved}
