@@ -254,6 +254,16 @@ class JupyterLab:
         finally:
             self._draw_all_cells()
 
+    def has_ready_kernel(self) -> bool:
+        """Whether a page is connected to an idle kernel. Its own indicator says "idle" before it has one."""
+        try:
+            kernels = json.loads(self._asked("kernels"))
+        except HTTPError as error:
+            if error.code != 500:  # which Jupyter Server may answer while a kernel is starting
+                raise
+            return False
+        return any(kernel["connections"] and kernel["execution_state"] == "idle" for kernel in kernels)
+
     def end_kernels(self) -> None:
         for session in json.loads(self._asked("sessions")):
             until(partial(self._end_session, session["id"]), "the end of a kernel")

@@ -14,6 +14,7 @@ import pytest
 from PIL import Image
 
 from tests.browser.jupyter_pages import notebook
+from tests.runtime.kit import until
 
 from .conftest import JupyterLab, Pages, starting
 
@@ -70,6 +71,8 @@ def test_it_looks_the_same_at_three_widths_and_decides(home: Path, server: Jupyt
     for number, (host, place) in enumerate(HOSTS.items()):
         address = f"{server.address}/{place}/run{number}.ipynb?token=tok"
         page = pages.open(address, viewport={"width": 1800, "height": 1500})
+        # A cell that runs earlier makes JupyterLab start a second kernel, whose widgets it never draws.
+        until(server.has_ready_kernel, "the notebook's kernel", 90)
         run_first_cell(page)
         seen[host] = [picture(page, width) for width in WIDTHS]
         page.get_by_role("button", name="Review").click()
@@ -87,9 +90,6 @@ def run_first_cell(page: Any) -> None:
     """Until the kernel has it: a key that comes while the page is still loading may be lost."""
     from playwright.sync_api import TimeoutError as PageTimeout
 
-    page.add_locator_handler(
-        page.locator(".jp-Dialog").get_by_text("Select", exact=True), lambda choice: choice.click()
-    )
     page.locator(".jp-Notebook-ExecutionIndicator[data-status=idle]").first.wait_for(state="attached", timeout=90_000)
     cell = page.locator(".jp-CodeCell").first
     while cell.get_by_text("[ ]:").count() or not cell.count():
