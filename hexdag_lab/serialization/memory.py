@@ -116,7 +116,8 @@ def sealed(buffers: Sequence[Any]) -> tuple[Any, ...]:
         return tuple(buffers)
     import fcntl
 
-    made, end = [], 0
+    made = []
+    end = 0
     try:
         file = _file_in_memory()
         for source in map(bytes_of, buffers):

@@ -433,7 +433,7 @@ def read_arguments(
 
 
 def _fix_for_old_methods(node_input: Input) -> str:
-    """Defining the class again does not help a node whose code never names it. The value has to be stored anew."""
+    """Defining the class again does not help a node whose code never names it. The value has to be stored again."""
     if node_input.up:
         return f"run.rerun({node_input.up!r}) stores that result again, and runs the nodes below it"
     return f"make the input {node_input.param!r} again, and pass it to run.fork(inputs=…)"

@@ -202,7 +202,7 @@ def _install() -> None:
     from multiprocessing.process import BaseProcess
 
     sys.addaudithook(_hook)
-    _wrap(threading.Thread, "start", Accesses._thread)  # Python 3.11 has no event for it
+    _wrap(threading.Thread, "start", Accesses._thread)  # the audit event does not name the `Thread`
     _wrap(BaseProcess, "start", Accesses._process)
     _wrap(Connection, "_send_bytes", Accesses._send)  # all process pools send their tasks with it, also joblib's
 

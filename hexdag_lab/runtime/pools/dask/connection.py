@@ -272,7 +272,7 @@ class DaskConnection:
 
     async def look(self) -> Mapping[str, SchedulerRow]:
         """The scheduler's information about its current workers, by address."""
-        async with asyncio.timeout(ANSWER_TIMEOUT):  # on Python 3.11 `wait_for` may swallow a cancellation
+        async with asyncio.timeout(ANSWER_TIMEOUT):
             identity = await self._client.scheduler.identity(n_workers=-1)
         workers: Mapping[str, SchedulerRow] = identity["workers"]
         if new := [address for address in workers if address not in self._probed]:
