@@ -136,7 +136,7 @@ test-frameworks: install ## tools under the newest agent frameworks
 		tests/model_calls/test_uncounted.py tests/tools/test_unlisted.py tests/worker/test_unlisted_frameworks.py \
 		tests/tools/test_framework_speakers.py tests/queues/test_tried_sessions.py
 	.venv-frameworks/bin/python -m pytest --timeout 600 tests/worker/test_private_names.py -k 'agents or langgraph'
-	@# CAMEL and Langroid bring the oldest psutil and rich that we allow.
+	@# This environment has the oldest psutil and rich that we allow.
 	.venv-teams/bin/python -m pytest --timeout 600 tests/views/test_terminal.py tests/cli/test_users_text.py \
 		tests/test_systems.py tests/runtime/pools/test_head_start.py tests/tools/test_framework_speakers.py
 	@# CrewAI brings the oldest json5 that we allow.
