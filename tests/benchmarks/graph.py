@@ -9,22 +9,31 @@ from __future__ import annotations
 
 import os
 import shutil
+import subprocess
 import tempfile
 import time
 from contextlib import chdir
+from io import BytesIO
 from pathlib import Path
 from statistics import median
 from unittest.mock import patch
+from zipfile import ZipFile
 
 import psutil
 
 from . import page as manual
-from .since import unpack
 from .views import ROOT, Bench, chromium, connected, drawn, process
 
 CANVAS = "003adf1c"  #: 0.9, the last release that drew on a canvas
 FLOOD = "tests.benchmarks.flood"
 WATCHED = 3  #: seconds of a hundred changes each
+
+
+def unpack(commit: str, folder: Path) -> None:
+    """Write the files of a commit into a folder."""
+    packed = subprocess.run(["git", "archive", "--format=zip", commit], cwd=ROOT, capture_output=True, check=True)
+    with ZipFile(BytesIO(packed.stdout)) as files:
+        files.extractall(folder)
 
 
 def seconds_to_draw(bench: Bench, address: str, nodes: int) -> float:
