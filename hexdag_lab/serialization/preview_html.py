@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
+from functools import cache
 from html import escape
 from typing import TYPE_CHECKING, Any
 
@@ -11,6 +12,7 @@ from hexdag_lab.core.base.safe_text import safe
 from hexdag_lab.core.base.wording import and_more
 
 if TYPE_CHECKING:
+    from markdown_it import MarkdownIt
     from markdown_it.rules_inline import StateInline
 
 _PRODUCT = re.compile(r"(?<=[\w)])\*{1,2}(?=[\w(])", re.ASCII)
@@ -34,14 +36,20 @@ def html_of(kind: str, text: str, data: Any) -> str:
 
 
 def _markdown(text: str) -> str:
-    """Render Markdown without raw HTML, and without images, whose addresses could carry data to another host."""
+    return str(_markdown_parser().render(safe(text)))
+
+
+@cache
+def _markdown_parser() -> MarkdownIt:
+    """Return a parser without raw HTML, and without images, whose addresses could carry data to another host."""
     from markdown_it import MarkdownIt  # workers never need it
 
     parser = MarkdownIt("js-default", {"breaks": True}).disable(["reference", "entity"])
     parser.validateLink = lambda url: url.lower().startswith(("http://", "https://", "mailto:"))
     parser.inline.ruler.before("emphasis", "product", _keep_product)
     parser.add_render_rule("image", _link_to_image)
-    return str(parser.render(safe(text)))
+    parser.render("text")  # the first use compiles its rules, which two threads must not do at once
+    return parser
 
 
 def _link_to_image(_renderer: Any, tokens: Any, index: int, *_: Any) -> str:

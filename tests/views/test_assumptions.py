@@ -73,6 +73,15 @@ def test_only_what_is_known_to_give_the_same_is_folded(lab, serve):
     assert proposed_finding(run.view, finding["proposal"])["assumptions"]["all"][0]["question"] == NORTH
 
 
+def test_a_new_node_changes_no_earlier_finding(lab, serve):
+    run, _ = assuming_run(lab, serve)
+    before = run.view
+    run.propose(run.dag.add_node(hx.NodeSpec("other", lambda: 1))).wait()
+    run.wait(120)
+    assert changed_findings(before, run.view) == {"other"}
+    assert all(finding_of(before, node) == finding_of(run.view, node) for node in before.dag)
+
+
 def test_a_review_says_what_it_rests_on_and_an_invented_number_is_marked(lab, serve):
     run, _ = assuming_run(lab, serve)
     total = finding_of(run.view, "total")

@@ -19,6 +19,7 @@ def changed_findings(before: RunView, now: RunView) -> set[str] | None:
         if proposal is not None:
             names.update(proposal.changeset.touches, [proposal.node] if proposal.node else [])
     names.update(old.rulebook.checks.keys() ^ new.rulebook.checks.keys())
-    changed_trials = (trial for id_, trial in new.trials.items() if trial is not old.trials.get(id_))
+    # By value, because the run makes equal copies of all its trials whenever it comes to rest.
+    changed_trials = (trial for id_, trial in new.trials.items() if trial != old.trials.get(id_))
     read_nodes = set() if new.trials is old.trials else {name for trial in changed_trials for name in trial.nodes}
     return read_nodes | names | new.dag.below(*(name for name in names if name in new.dag))
