@@ -138,6 +138,7 @@ def test_a_script_a_notebook_and_its_kernel_get_exactly_the_edit(run_cell, mine,
 
 
 @pytest.mark.parametrize("edit", NAMED)
+@pytest.mark.records_warnings
 def test_an_edit_that_cannot_be_written_is_named_and_the_next_cell_does_not_undo_it(run_cell, mine, tmp_path, edit):
     old, new, warning = NAMED[edit]
     apply_bens_edit(run_cell, mine, mine.replace(old, new))
