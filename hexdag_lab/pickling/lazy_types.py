@@ -5,7 +5,7 @@ Stored code and results name the functions here that rebuild them.
 """
 
 import sys
-from annotationlib import ForwardRef
+from annotationlib import Format, ForwardRef
 from dataclasses import is_dataclass
 from functools import cache, partial, update_wrapper
 from types import FunctionType
@@ -31,6 +31,21 @@ def with_readable_annotations(fn: FunctionType) -> FunctionType:
         copy.__annotations__ = annotations_of(fn)
         return copy
     return fn
+
+
+def set_function_state(fn: FunctionType, state: Any) -> None:
+    """Restore a pickled function so that its decorators see its annotations.
+
+    Cloudpickle sets only `__annotations__`, while `functools.wraps` copies only `__annotate__`."""
+    inner._function_setstate(fn, state)
+    if annotations := fn.__annotations__:
+        fn.__annotate__ = partial(_annotate, annotations)
+
+
+def _annotate(annotations: dict[str, Any], wanted: int, /) -> dict[str, Any]:
+    if wanted != Format.VALUE:
+        raise NotImplementedError  # `annotationlib` then derives that format from the values
+    return annotations
 
 
 def with_lazy_attributes(cls: type, attributes: dict[str, Any]) -> dict[str, Any]:

@@ -76,6 +76,7 @@ from . import (
 from .comparison import Fact, compare, facts_of
 from .conversations import count_messages
 from .global_objects import ObjectPart
+from .lazy_types import set_function_state
 from .loop_connections import separate_by_loop
 from .module_addresses import AddressWatch, addresses_in_modules
 from .node_setup import Supervise, advise_setup, declare_globals, run_setup
@@ -453,7 +454,7 @@ class _Unpickler(Unpickler):
         return FunctionType(code, names, *rest)
 
     def _state(self, fn: FunctionType, state: Any) -> None:
-        inner._function_setstate(fn, state)
+        set_function_state(fn, state)
         fn.__globals__["__builtins__"] = self._modules.builtins  # cloudpickle has put Python's own back
 
 

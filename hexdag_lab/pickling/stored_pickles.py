@@ -11,9 +11,11 @@ from typing import Any
 
 from hexdag_lab.core.base.stored_names import present_member, present_module
 
+from .lazy_types import set_function_state
 from .older_python import REPLACEMENTS
 
 _MODULE_LOADER = ("cloudpickle.cloudpickle", "subimport")  #: the function by which a pickle names a whole module
+_FUNCTION_FILLER = ("cloudpickle.cloudpickle", "_function_setstate")
 
 
 class StoredUnpickler(pickle.Unpickler):
@@ -22,6 +24,8 @@ class StoredUnpickler(pickle.Unpickler):
     def find_class(self, module: str, name: str) -> Any:
         if (module, name) == _MODULE_LOADER:
             return import_stored
+        if (module, name) == _FUNCTION_FILLER:
+            return set_function_state
         if (module, name) in REPLACEMENTS:
             return REPLACEMENTS[module, name]
         return super().find_class(*present_member(module, name))

@@ -2,6 +2,7 @@
 
 import itertools
 from dataclasses import dataclass
+from functools import wraps
 
 import pytest
 
@@ -183,3 +184,33 @@ def test_a_dataclass_has_the_same_pickle_before_and_after_its_docstring_is_read(
     before = pickler.dumps(Totals(3))
     assert Totals.__doc__ == "Totals(units: int)"
     assert pickler.dumps(Totals(3)) == before
+
+
+WRAPPED = """
+from annotationlib import Format, get_annotations
+from functools import wraps
+from typing import get_type_hints
+import hexdag_lab as hx
+
+def refund(order: str, amount: int) -> bool: ...
+
+def hints():
+    wrapper = wraps(refund)(lambda *args: refund(*args))
+    return get_type_hints(wrapper), get_annotations(wrapper, format=Format.STRING), get_type_hints(hx.tool(refund))
+
+with hx.Lab(pool="inline", store="memory://") as lab:
+    print(lab.start(hx.Dag.of(hints)).wait(20)["hints"], hints(), sep="\\n")
+"""
+
+
+def test_a_decorator_in_a_node_keeps_the_annotations_of_a_global_function(tmp_path):
+    in_node, outside = printed_by(tmp_path, WRAPPED)
+    assert in_node == outside
+    assert in_node.count("'amount'") == 3
+
+
+def test_a_function_that_is_a_result_keeps_its_annotations_under_a_decorator():
+    def refund(amount: int): ...
+
+    copy = pickler.loads(pickler.dumps(refund))
+    assert wraps(copy)(lambda: None).__annotations__ == {"amount": int}
