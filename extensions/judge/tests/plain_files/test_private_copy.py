@@ -135,6 +135,7 @@ def test_a_file_may_move_and_remove_folders(tmp_path):
 
 
 @pytest.mark.slow
+@pytest.mark.filterwarnings("ignore:This process .* is multi-threaded")  # the test itself probes for overlays
 def test_scratch_files_outside_the_project_are_private_in_every_run(tmp_path):
     scratch = f"""folder = {str(tmp_path / "scratch")!r}
 shutil.rmtree(folder)
