@@ -116,20 +116,20 @@ def sealed(buffers: Sequence[Any]) -> tuple[Any, ...]:
         return tuple(buffers)
     import fcntl
 
-    made = []
+    copies = []
     end = 0
     try:
         file = _file_in_memory()
         for source in map(bytes_of, buffers):
-            made.append(Sealed(file, end + -end % mmap.PAGESIZE, source.nbytes))
-            end = made[-1].offset
+            copies.append(Sealed(file, end + -end % mmap.PAGESIZE, source.nbytes))
+            end = copies[-1].offset
             while source.nbytes:
                 count = os.pwrite(file.number, source.data, end)
                 source, end = source[count:], end + count
         fcntl.fcntl(file.number, F_ADD_SEALS, F_SEAL_WRITE | F_SEAL_SHRINK | F_SEAL_GROW)
     except OSError:  # no descriptor or memory is left, or a sandbox forbids the call
         return tuple(buffers)
-    return tuple(made)
+    return tuple(copies)
 
 
 def _file_in_memory() -> _Descriptor:
