@@ -288,7 +288,9 @@ def test_the_dashboard_is_for_whoever_owns_the_runs(shell: Shell) -> None:
             lab.start(hx.Dag.of())
 
     def addresses(*more: str) -> dict[str, str]:
-        found: dict[str, str] = json.loads(shell("serve", "--port", "0", "--json", *more))
+        done = shell.run("serve", "--port", "0", "--json", *more)
+        assert done.returncode == 0, done.stderr
+        found: dict[str, str] = json.loads(done.stdout)  # remarks about a newcomer go to stderr
         return found
 
     run_for("dana")
