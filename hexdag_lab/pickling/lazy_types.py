@@ -33,7 +33,7 @@ def with_readable_annotations(fn: FunctionType) -> FunctionType:
     return fn
 
 
-def set_function_state(fn: FunctionType, state: Any) -> None:
+def set_function_state(fn: FunctionType, state: tuple[dict[str, Any], dict[str, Any]]) -> None:
     """Restore a pickled function so that its decorators see its annotations.
 
     Cloudpickle sets only `__annotations__`, while `functools.wraps` copies only `__annotate__`."""
