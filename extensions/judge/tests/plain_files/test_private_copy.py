@@ -5,6 +5,7 @@ import shutil
 import sqlite3
 import stat
 import tempfile
+import warnings
 from contextlib import closing
 from pathlib import Path
 
@@ -135,7 +136,6 @@ def test_a_file_may_move_and_remove_folders(tmp_path):
 
 
 @pytest.mark.slow
-@pytest.mark.filterwarnings("ignore:This process .* is multi-threaded")  # the test itself probes for overlays
 def test_scratch_files_outside_the_project_are_private_in_every_run(tmp_path):
     scratch = f"""folder = {str(tmp_path / "scratch")!r}
 shutil.rmtree(folder)
@@ -149,7 +149,9 @@ df = pd.read_csv(folder + "/run/clean.csv")
     path = script(tmp_path / "project", LOAD + scratch + SPLIT + MODEL + reload + SCORE + tidy)
     (tmp_path / "scratch").mkdir()
     (tmp_path / "scratch/model.pkl").write_text("hers")
-    if not can_overlay(Overlays([str(path.parent)]), Path(tempfile.mkdtemp(dir=tmp_path))):
+    with warnings.catch_warnings(action="ignore", category=DeprecationWarning):  # this forks beside pytest's threads
+        has_overlays = can_overlay(Overlays([str(path.parent)]), Path(tempfile.mkdtemp(dir=tmp_path)))
+    if not has_overlays:
         pytest.skip("this system has no overlay mounts")
     before = contents(tmp_path / "scratch")
     with hx.Lab(pool="inline", store="memory://") as lab:
