@@ -6,6 +6,7 @@ from contextlib import contextmanager
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
 from hexdag_lab.core.dag.code.identity import content_digest
 from hexdag_lab.pickling import older_python, ship
 from tests.tools.desk import until
@@ -159,6 +160,9 @@ def test_a_queue_does_not_go_back_to_code_that_cannot_run(url, define):
         with pytest.raises(hx.Refused, match=r"cannot go back.*doubled.*Python 3\.10.*run\.reload") as refusal:
             desk.revert(1)
         assert (refusal.value.rule, desk.state.version, result_for("T1")) == ("other-python", 2, 3)
+        lab.add_agent(hx.Agent("chief", role="orchestrator"))
+        (for_an_agent,) = Toolbox(lab, "chief").revert(1, "it was right before")["problems"]
+        assert for_an_agent.endswith("tell the person you work for")
         approve(desk.reload(define(PIPELINE).doubled))
         assert result_for("T2") == 2
 

@@ -53,6 +53,7 @@ FIXES = {
     "unanswered": "the command is saved, and counts when the owner continues the run: tell the person you work for",
     **dict.fromkeys(("stranger", "observer", "capability", "agent", "not-invited", "unsigned", "result"), _OWNER),
     "no-decider": _OWNER,
+    "other-python": _OWNER,
     **dict.fromkeys(("baseline", "budget-refused", "closed", "damaged", "lease", "no-leader", "no-key"), _OWNER),
 }
 
