@@ -169,6 +169,20 @@ def test_under_the_pointer_no_arrival_moves_the_buttons_and_no_card_takes_a_deci
     assert pages.errors == []
 
 
+def test_nothing_covers_the_buttons_while_the_page_connects_but_a_failure_is_shown(lab, address, pages):
+    start_with_proposals(lab, 1)
+    page = pages.open("about:blank", **LAPTOP)
+    sockets = []
+    page.route_web_socket("**", lambda socket: sockets.append(socket))  # it never answers
+    page.goto(address)
+    page.wait_for_function("document.getElementById('loader')?.style.display === 'flex'", timeout=90_000)
+    button(page, "Reject").hover(timeout=10_000)
+
+    until(lambda: page.wait_for_timeout(50) or sockets)  # Playwright only hears of the socket while it waits
+    sockets[0].close(code=1011)
+    expect(page.get_by_text("Connection with the server could not be established")).to_be_visible()
+
+
 def test_the_rest_of_a_reason_is_no_shortcut_for_the_next_decision(lab, address, pages):
     run = lab.start(hx.Dag.of(count, edition("Dutch")), policy=hx.OwnerDecides())
     (call,) = requests(lab, 1)

@@ -47,11 +47,13 @@ REFUSAL = BASE_TEMPLATE.environment.from_string('<!DOCTYPE html><title>{{ title 
 COLLECT_DELAY = 0.5  #: seconds; pages that close together are collected together
 #: Panel's page without margins, and with the width of the screen; else a phone shows a desktop page with tiny buttons.
 #: The workbench comes before Panel's scripts, which take a second to load.
+#: Panel's spinner would then cover it and take its clicks, so that overlay only appears if it has an error to show.
 PAGE = BASE_TEMPLATE.environment.from_string(
     '{% extends "base.html" %}{% block preamble %}{{ super() }}'
     '<meta name="viewport" content="width=device-width, initial-scale=1">'
     "<script>{{ forget_token }}</script>"
     "<style>:root { color-scheme: light dark } "
+    "#loader:not(.error) { display: none !important } "
     "html, body { margin: 0 !important; padding: 0 !important; background: Canvas }"
     '{% if theme_name == "dark" %}:root { color-scheme: dark } html, body { background: #1e2024 !important }{% endif %}'
     "</style>{% endblock %}"
