@@ -152,6 +152,14 @@ def test_equal_decisions_share_a_line_and_no_reason_is_left_out(monkeypatch):
     assert_in_order(text, "“checked”", "refund in b (2 times)", "And 2 earlier decisions without a reason.")
 
 
+def test_a_decision_that_is_made_again_comes_last_and_has_its_latest_time():
+    made = {"by": "dana", "verb": "decided", "is_no": False, "tool": "", "reason": ""}
+    options = ("excluded", "included", "excluded")
+    decisions = [made | {"at": 60 * minute, "subject": option} for minute, option in enumerate(options)]
+    text = text_of(f"<article>{report_text._decisions(decisions)}</article>")
+    assert_in_order(text, "included", "00:01", "excluded (2 times)", "00:02")
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize(("viewer", "may_read"), [("dana", True), ("clerk", False), (None, False)])
 def test_a_screen_gets_the_report_that_its_viewer_may_read(lab, viewer, may_read):

@@ -234,17 +234,21 @@ def _beginning(finding: NodeFinding, fraction: float) -> Iterator[ResultPart]:
 def _decisions(decisions: Sequence[PersonDecision]) -> str:
     """List the objections first. Equal decisions, such as on the calls of a loop, share a line."""
     counts = Counter[str]()
-    first: dict[str, PersonDecision] = {}
+    latest: dict[str, PersonDecision] = {}
     for decision in sorted(decisions, key=lambda decision: not decision["is_no"]):
         sentence = _sentence(decision)
         counts[sentence] += 1
-        first.setdefault(sentence, decision)
-    plain_yeses = [sentence for sentence, one in first.items() if not one["is_no"] and not one["reason"]]
-    unlisted = sum(counts.pop(sentence) for sentence in plain_yeses[:-MAX_PLAIN_YESES])
+        latest.pop(sentence, None)  # a decision that is made again overrules those in between, so it goes below them
+        latest[sentence] = decision
+    plain_yeses = [sentence for sentence, one in latest.items() if not one["is_no"] and not one["reason"]]
+    unlisted = 0
+    for sentence in plain_yeses[:-MAX_PLAIN_YESES]:
+        unlisted += counts[sentence]
+        del latest[sentence]
     rows = []
-    for sentence, count in counts.items():
-        times = f" ({count:,} times)" if count > 1 else ""
-        when = _time(first[sentence]["at"])
+    for sentence, decision in latest.items():
+        times = f" ({counts[sentence]:,} times)" if counts[sentence] > 1 else ""
+        when = _time(decision["at"])
         rows.append(f'<li><span>{sentence}{times}</span> <span class="aside">{when}</span></li>')
     rest = _paragraph(f"And {counted(unlisted, 'earlier decision')} without a reason.", "aside") if unlisted else ""
     return f"<ul>{''.join(rows)}</ul>{rest}"
