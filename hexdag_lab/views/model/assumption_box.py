@@ -15,10 +15,10 @@ from hexdag_lab.core.dag.rules import decided_line, with_line
 from hexdag_lab.core.machine import rules
 from hexdag_lab.core.machine.decisions import choice_of
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.machine.trials.readings import options_for, options_in, readings_of
+from hexdag_lab.core.machine.trials.readings import AssumptionReadings, options_for, options_in, readings_of
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.runs.computation import TaskRules
-from hexdag_lab.core.runs.run import NodeState
+from hexdag_lab.core.runs.run import NodeRecord, NodeState
 from hexdag_lab.runtime.publish.run_view import RunView
 
 from .finding_data import AssumptionBox, MovedAnswer, ShownAssumption, ShownDecision, ShownReading
@@ -27,6 +27,7 @@ from .readings import DecisionPreviewData, ReadingOutcome, other_outcomes, previ
 MAX_NAMED = 8  #: nodes in a sentence
 MAX_UNFOLDED = 10  #: answers of a preview that bring their whole result, which may have pictures
 DECIDED, OWN = "decided", "only in this answer"
+NEW_RUN = "The options are compared on a new run, which gives another result than the one above."
 
 
 def box_of_node(view: RunView, node: str, *, is_hidden: bool) -> AssumptionBox | None:
@@ -46,8 +47,12 @@ def box_of_node(view: RunView, node: str, *, is_hidden: bool) -> AssumptionBox |
         if any(outcome["state"] == "missing" for outcome in outcomes.values()):
             is_due |= not readings[name].waits_for_click
         line = _line(answer, assumption, outcomes)
+        remarks = []
+        if any(outcome["state"] == "changed" for outcome in outcomes.values()) and _has_moved(rec, readings[name]):
+            remarks.append(NEW_RUN)
         if name in in_file:
-            line["remark"] = f"{rules.rules_file(state)} disagrees: it has “{_plain(in_file[name])}”."
+            remarks.append(f"{rules.rules_file(state)} disagrees: it has “{_plain(in_file[name])}”.")
+        line["remark"] = " ".join(remarks)
         line["is_folded"] = _may_fold(line)
         lines.append(line)
     return {
@@ -57,6 +62,12 @@ def box_of_node(view: RunView, node: str, *, is_hidden: bool) -> AssumptionBox |
         "may_decide": not state.finished,
         "result_id": f"{rec.fence} {[each.option for each in written.values()]}",
     }
+
+
+def _has_moved(rec: NodeRecord, readings: AssumptionReadings) -> bool:
+    """Whether the option in force now gives another result than the node has, as after a file has changed."""
+    now = None if readings.present is None else readings.present.result
+    return now is not None and rec.result is not None and now.sha256 != rec.result.sha256
 
 
 def box_of_proposal(answer: CodeAnswer, node: str) -> AssumptionBox | None:

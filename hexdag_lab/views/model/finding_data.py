@@ -113,7 +113,7 @@ class ShownAssumption(TypedDict):
     standing: str  # "decided" or "only in this answer"; empty if the agent has chosen it
     is_own: bool  # it was given with `only=`
     others: list[ShownReading]
-    remark: str  # that the file of rules disagrees
+    remark: str  # that the readings are from newer data, or that the file of rules disagrees
     is_folded: bool
 
 

@@ -15,6 +15,7 @@ from hexdag_lab.lab.admin.storage_admin import audit
 from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.lab.readings import NO_LEADER, request_preview, request_readings
 from hexdag_lab.runtime.pools.inline import InlinePool
+from hexdag_lab.views.model.assumption_box import NEW_RUN, box_of_node
 from hexdag_lab.views.model.readings import other_outcomes, preview_parts, shown_preview
 
 from .answered import answered, question
@@ -113,6 +114,20 @@ def test_a_changed_file_does_not_pass_for_the_work_of_an_option(lab, serve, tmp_
     path.write_text("77")
     assert run.assumptions("answer")["north"].results == {"counts": 77, "ignored": 77}
     assert outcome(run)["state"] == "same"
+
+
+@pytest.mark.parametrize(("later", "text", "remark"), [("77", "77 → 76", NEW_RUN), ("06", "6 → 5", "")])
+def test_a_screen_says_if_the_options_are_compared_on_newer_data(lab, serve, tmp_path, later, text, remark):
+    path = tmp_path / "units.txt"
+    path.write_text("6")
+    code = code_of("int(path.read_text()) - (north == 'ignored')", inputs="path")
+    add_analyst(lab, serve, python(code), "See the result.")
+    run = lab.start(goal="How many units?", inputs={"path": path})
+    run.wait(120)
+    path.write_text(later)
+    run.assumptions("answer")
+    [line] = box_of_node(run.view, "answer", is_hidden=False)["all"]
+    assert (line["others"][0]["text"], line["remark"]) == (text, remark)
 
 
 def test_an_answer_that_reads_the_clock_is_compared_with_a_new_run_of_the_present_option(lab, serve):
