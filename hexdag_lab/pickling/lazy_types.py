@@ -19,10 +19,10 @@ _ANNOTATION_ATTRIBUTES = ("__annotations__", "__annotations_cache__")
 
 
 def with_readable_annotations(fn: FunctionType) -> FunctionType:
-    """Return a function, or a copy of it with forward references if its annotations name something undefined."""
+    """Return a function, or a copy of it with forward references if its annotations cannot be evaluated."""
     try:
         _ = fn.__annotations__
-    except NameError:  # such as an import under TYPE_CHECKING
+    except NameError, TypeError:  # such as an import under TYPE_CHECKING, or `pd.Series[float]`
         copy = FunctionType(
             fn.__code__, fn.__globals__, fn.__name__, fn.__defaults__, fn.__closure__, fn.__kwdefaults__
         )
@@ -62,7 +62,7 @@ def with_lazy_attributes(cls: type, attributes: dict[str, Any]) -> dict[str, Any
 
 def reduce_forward_reference(reference: ForwardRef) -> tuple[Any, ...]:
     """Keep only its text. It also holds all globals of its module, and so a whole notebook."""
-    return partial(ForwardRef, module=reference.__forward_module__), (reference.__forward_arg__,)
+    return partial(ForwardRef, module=reference.__forward_module__), (reference.evaluate(format=Format.STRING),)
 
 
 def reduce_alias(alias: TypeAliasType) -> str | tuple[Any, ...]:

@@ -40,6 +40,7 @@ import cloudpickle
 from cloudpickle import cloudpickle as inner
 
 from hexdag_lab.core.dag.code.own_code import is_library_file
+from hexdag_lab.core.dag.code.references import complete_model
 
 from . import sent_modules
 from .lazy_types import (
@@ -364,6 +365,8 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]  # cloudpickle has no 
             return exported
         if not isinstance(reduced, tuple) or reduced[0] not in (inner._make_skeleton_class, inner._make_skeleton_enum):
             return reduced
+        if complete_model(obj):  # a worker could not look up a notebook's later classes
+            return self.reducer_override(obj)
         make, (*parts, id_, extra), *rest = reduced
         if make is inner._make_skeleton_class:  # cloudpickle leaves out the qualified name
             parts[3] = {**parts[3], "__qualname__": "".join(obj.__qualname__)}

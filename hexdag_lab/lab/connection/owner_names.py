@@ -17,7 +17,7 @@ from types import ModuleType
 from typing import Any
 
 from hexdag_lab.core.base.errors import StoreUnavailable
-from hexdag_lab.core.dag.code.identity.reached_names import as_written
+from hexdag_lab.core.dag.code.identity.wrappers import as_written
 from hexdag_lab.core.dag.code.references import module_of
 from hexdag_lab.core.dag.code.source.capture import definitions_of
 from hexdag_lab.core.dag.code.source.definitions import Definition, GlobalName, NodeSource, SourceTable, sources_in

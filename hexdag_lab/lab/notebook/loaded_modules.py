@@ -20,7 +20,7 @@ from weakref import WeakKeyDictionary
 import psutil
 
 from hexdag_lab.core.dag.code.identity.definition_source import functions_in, shape_of, source_of
-from hexdag_lab.core.dag.code.identity.reached_names import as_written
+from hexdag_lab.core.dag.code.identity.wrappers import as_written
 from hexdag_lab.core.dag.code.references import codes_in, module_of, plain_function
 from hexdag_lab.core.dag.code.syntax import compiled, lines_of, tree_bytes, tree_or_none
 from hexdag_lab.core.dag.node import Node

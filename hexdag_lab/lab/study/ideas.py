@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 from hexdag_lab.core.base.encoding import text_of
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.dag.code.identity.content_digest import scope_of
-from hexdag_lab.core.dag.code.identity.reached_names import as_written
+from hexdag_lab.core.dag.code.identity.wrappers import as_written
 from hexdag_lab.core.dag.code.proposed_text.parsing import checked_tree, unfenced
 from hexdag_lab.core.dag.code.references import cells_of, module_of, plain_function
 from hexdag_lab.core.dag.code.source.capture import definitions_of

@@ -66,7 +66,16 @@ def cells_of(fn: FunctionType) -> dict[str, Any]:
 
 def annotations_of(value: FunctionType | type) -> dict[str, Any]:
     """Return the annotations of a function or class, also those with names that are not defined."""
-    return get_annotations(value, format=Format.FORWARDREF)
+    for wanted in (Format.FORWARDREF, Format.STRING):
+        with suppress(TypeError):  # only a type checker can read `pd.Series[float]`
+            return get_annotations(value, format=wanted)
+    return {}  # Python cannot even give the text of `"Link" | None`
+
+
+def complete_model(cls: Any) -> bool:
+    """Let a pydantic model look up classes that were defined after it, as on its first use. Return whether it did."""
+    is_incomplete = vars(cls).get("__pydantic_complete__") is False and hasattr(cls, "model_rebuild")
+    return is_incomplete and bool(cls.model_rebuild(raise_errors=False, _parent_namespace_depth=0))
 
 
 def value_of_alias(alias: TypeAliasType) -> Any:
@@ -76,7 +85,10 @@ def value_of_alias(alias: TypeAliasType) -> Any:
 
 def signature_of(fn: Callable[..., Any]) -> inspect.Signature:
     """Return the signature of a callable, whatever its annotations name. Raises `ValueError`, `TypeError`."""
-    return inspect.signature(fn, annotation_format=Format.FORWARDREF)
+    try:
+        return inspect.signature(fn, annotation_format=Format.FORWARDREF)
+    except TypeError:  # as in `annotations_of`
+        return inspect.signature(fn, annotation_format=Format.STRING)
 
 
 def codes_in(code: CodeType) -> Iterator[CodeType]:

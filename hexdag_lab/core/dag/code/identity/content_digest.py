@@ -16,6 +16,7 @@ A "definition" is a function or class. Its "source" is its parsed text, with the
 from __future__ import annotations
 
 import sys
+from annotationlib import Format, ForwardRef
 from collections import ChainMap
 from collections.abc import Iterable, Iterator, Mapping
 from enum import Enum
@@ -31,6 +32,7 @@ from hexdag_lab.core.dag.code.own_code import FILE_NODES, THIS, is_own, package_
 from hexdag_lab.core.dag.code.references import (
     annotations_of,
     cells_of,
+    complete_model,
     globals_of,
     module_of,
     plain_function,
@@ -135,6 +137,8 @@ class ContentDigest:
                 return self.describe_bytecode(value)
             case TypeAliasType() if self.is_own(value):
                 return [b"alias", value.__name__.encode(), self.refer(value_of_alias(value))]
+            case ForwardRef():  # it also holds all globals of its module
+                return [b"forward", value.evaluate(format=Format.STRING).encode()]
             case ClientRecipe():
                 return self.describe_recipe(value)
         if _is_shared_generator(value):  # behind an imported `choice`. It is not copied, and any draw changes it
@@ -180,6 +184,7 @@ class ContentDigest:
         A library's class is described by its name and release."""
         if not self.is_own(cls):
             return [b"named", self.name_with_release(cls.__qualname__, module_of(cls))]
+        complete_model(cls)
         source = source_of(cls)
         if source is None:
             return self.describe_class_without_source(cls)

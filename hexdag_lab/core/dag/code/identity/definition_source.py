@@ -16,7 +16,7 @@ import ast
 import dis
 import linecache
 import sys
-from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
 from types import CodeType, FunctionType, MappingProxyType
@@ -53,6 +53,8 @@ class DefinitionSource(NamedTuple):
     lookups  what it reaches in other ways than by loading a name
     node     its syntax tree;  lines  those of its file, without line ends
     is_masked  its text was stored with a mask in place of a secret
+    passed   the dotted names that it uses in another way than by calling them
+    types    for a function: the names in the annotations of its signature, with their attributes
     """
 
     tree: bytes
@@ -65,6 +67,8 @@ class DefinitionSource(NamedTuple):
     node: ast.AST | None = None
     lines: Sequence[str] = ()
     is_masked: bool = False
+    passed: frozenset[str] = frozenset()
+    types: tuple[tuple[str, ...], ...] = ()
 
 
 class _File(NamedTuple):
@@ -193,7 +197,20 @@ def _read_function(file: _File, code: CodeType) -> DefinitionSource | None:
     # `@node` is left out, because it does not change what the function does. A lambda has no decorators.
     decorators = [tree_bytes(part) for part in getattr(tree, "decorator_list", ()) if not is_node(part)]
     source = _read_definition(tree, _loaded_names(code))
-    return source._replace(decorators=b"".join(decorators), node=tree, lines=file.python_lines)
+    return source._replace(decorators=b"".join(decorators), node=tree, lines=file.python_lines, types=_types_in(tree))
+
+
+def _types_in(tree: Any) -> tuple[tuple[str, ...], ...]:
+    """Return the names in a function's annotations: ("models", "Team") for `models.Team`."""
+    written = [part.annotation for part in ast.walk(tree.args) if isinstance(part, ast.arg)]
+    annotations = filter(None, [*written, getattr(tree, "returns", None)])
+    parts = (part for annotation in annotations for part in ast.walk(annotation))
+    return tuple(sorted(_chains_in(parts)))
+
+
+def _chains_in(nodes: Iterable[ast.AST]) -> set[tuple[str, ...]]:
+    chains = (attribute_chain(node) for node in nodes if isinstance(node, ast.Name | ast.Attribute))
+    return {chain for chain in chains if chain}
 
 
 def _class_source(cls: type, methods: tuple[FunctionType, ...]) -> DefinitionSource | None:
@@ -349,12 +366,15 @@ def _read_definition(tree: ast.AST, loaded: set[str]) -> DefinitionSource:
     outer_names = names | {alias for alias, _ in imports}
     chains = {attribute_chain(node) for node in nodes if isinstance(node, ast.Attribute)}  # ("a", "b") for `a.b`
     chains_on_outer_names = sorted(chain for chain in chains if chain and chain[0] in outer_names)
+    called = {node.func for node in nodes if isinstance(node, ast.Call)}
+    passed = _chains_in(node for node in nodes if node not in called)
     return DefinitionSource(
         tree=tree_bytes(tree),
         names=tuple(sorted(names)),
         paths=tuple(chains_on_outer_names),
         imports=tuple(imports),
         lookups=lookups_in(tree),
+        passed=frozenset(".".join(chain) for chain in passed if chain[0] in outer_names),
     )
 
 

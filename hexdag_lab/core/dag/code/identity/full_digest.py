@@ -1,10 +1,11 @@
 """The second scheme of digests: all of the first (see `content_digest`), and what that misses.
 
 It adds the order in dicts, imports inside functions (see `imported_modules`), own modules that are used as a whole,
-globals that are named in strings (see `lookups`), views of dicts, docstrings that are read, and the releases of
-packages that have no `__version__`. It leaves out Python's caches, and the release of IPython behind a notebook's
-`open`. Where there is none of this, both schemes give the same digest. A method that finds any of it sets
-`exceeds_first_scheme`, which tells the caller that the digest under the first scheme has to be computed separately.
+globals that are named in strings (see `lookups`), views of dicts, docstrings that are read, the types in the signature
+of a function that is passed on, and the releases of packages that have no `__version__`. It leaves out Python's caches,
+and the release of IPython behind a notebook's `open`. Where there is none of this, both schemes give the same digest.
+A method that finds any of it sets `exceeds_first_scheme`, which tells the caller that the digest under the first scheme
+has to be computed separately.
 
 To "describe" an object is to list its content as bytes. To "refer" to one of its parts is to write plain data out, and
 to queue anything else and write its index in the queue. "Own" code is the user's, and not a library's.
@@ -21,7 +22,7 @@ from enum import Flag
 from functools import singledispatch
 from itertools import islice
 from types import FunctionType, MappingProxyType, ModuleType
-from typing import Any, cast
+from typing import Any, TypeAliasType, cast, get_args
 
 from hexdag_lab.core.base.canon import canonical
 from hexdag_lab.core.dag.code.lookups import ANY_NAME, WORD, Lookups, absolute, lookups_in
@@ -35,6 +36,7 @@ from .content_digest import ContentDigest, scope_of
 from .definition_source import DefinitionSource, source_of
 from .imported_modules import ImportWalk, Module
 from .reading import Plain, Reading, is_plain
+from .wrappers import as_written
 
 IMPORT = "import "  #: the start of the name of something that a function imports itself
 SHELL, _SHELL_OPEN = "IPython.core.interactiveshell", "_modified_open"  #: what `open` is in a notebook
@@ -74,7 +76,33 @@ class FullDigest(ContentDigest):
         if isinstance(value, ModuleType) and self.is_own_module(value):  # held as a value, so any member may be used
             self.exceeds_first_scheme = True
             value = self.members_of(value)
-        return self.refer_without_members(value)
+        reference = self.refer_without_members(value)
+        return reference + self.refer_signature(value) if type(value) is FunctionType else reference
+
+    def refer_signature(self, value: Any) -> bytes:
+        """Return references to the user's types in the annotations of a function; nothing for any other value.
+
+        A call ignores them. But whoever gets the function itself can read them, as an agent does for a tool."""
+        is_helper = type(value) is FunctionType and value is not self.root and self.is_users(module_of(value))
+        source = source_of(value) if is_helper else None
+        if source is None or self.is_under_root(value):
+            return b""
+        scope = value.__globals__
+        named = (self.follow_attributes(name, resolved(scope.get(name)), rest) for name, *rest in source.types)
+        types = {name: kind for name, kind in named if self.is_users_type(kind) and self.shows_all_content(kind)}
+        if not types:
+            return b""
+        self.exceeds_first_scheme = True
+        return b"".join(self.refer_reached(types, module_of(value)))
+
+    def is_under_root(self, fn: FunctionType) -> bool:
+        """Return whether the root is this function with a decorator, preset arguments or a bound object."""
+        written = as_written(self.root)
+        return fn is getattr(written, "__func__", written)
+
+    def is_users_type(self, value: Any) -> bool:
+        """Return whether a value is one of the user's classes or aliases. An assigned `Literal[…]` has no module."""
+        return self.is_users(module_of(value)) if isinstance(value, type | TypeAliasType) else bool(get_args(value))
 
     def refer_without_members(self, value: Any) -> bytes:
         """Return a reference as the first scheme does, so that an own module counts by its name only.
@@ -101,12 +129,20 @@ class FullDigest(ContentDigest):
             self.exceeds_first_scheme = True
             return [type(value).__name__.encode(), self.refer(copy_type(value))]
         parts = super().describe(value)
+        if isinstance(value, FunctionType | type) and parts[0] in (b"function", b"class"):
+            parts += self.signatures_passed_by(value)
         if type(value) is dict:
             keys = list(value)
             if all(type(key) is str for key in keys) and keys != sorted(keys):  # `parts` has them sorted
                 self.exceeds_first_scheme = True
                 parts.append(canonical(keys))
         return parts
+
+    def signatures_passed_by(self, definition: FunctionType | type) -> list[bytes]:
+        """Return references to the types of the functions that the definition which was described last passes on."""
+        source, reached = source_of(definition), self.last_reached
+        names = sorted(source.passed & reached.keys()) if source else ()
+        return [types for name in names if (types := self.refer_signature(reached[name]))]
 
     def describe_dispatcher(self, dispatcher: Any) -> list[bytes]:
         """Describe a `singledispatch` function without its cache, which changes with each call.

@@ -30,9 +30,10 @@ from hexdag_lab.core.dag.code.secrets import masked
 
 from .content_digest import SCHEME, ContentDigest
 from .full_digest import FullDigest
-from .reached_names import OWN_SIZE, as_written, decorators_of, own_digest, reached_digests
+from .reached_names import OWN_SIZE, own_digest, reached_digests
 from .reading import Reading, has_more_items
 from .secret_globals import SecretGlobals
+from .wrappers import as_written, decorators_of
 
 LONGEST_DEFAULT = 500  #: characters of one default; a longer one is data, not a setting
 #: Runs know their catalog's `python_source` by this digest, so it must not change with the code that runs the text.

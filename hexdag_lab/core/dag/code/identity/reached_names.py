@@ -15,15 +15,15 @@ from types import FunctionType
 from typing import Any
 
 from hexdag_lab.core.base.canon import digest
-from hexdag_lab.core.dag.code.references import cells_of, module_of, plain_function
+from hexdag_lab.core.dag.code.references import module_of, plain_function
 
 from .content_digest import LIMIT
 from .definition_source import source_of
 from .full_digest import IMPORT, SHELL, FullDigest
+from .wrappers import as_written, decorators_of
 
 OWN_SIZE, NAMED_SIZE = 8, 4  #: bytes of the short digests
 MOST_NAMES = 100  #: names that are kept for one function, the nearest first
-_MOST_WRAPPERS = 20
 _MAX_OBJECTS = 3 * LIMIT  #: that are described for all names together, since each may lead to the same huge graph
 
 
@@ -119,6 +119,7 @@ class _Alone(FullDigest):
 
     def refer_reached(self, reached: Mapping[str, Any], module: str) -> Iterable[bytes]:
         """Add what a definition uses by name to `names_met`. Return nothing, so that it stays out of the digest."""
+        self.last_reached = reached
         for name in sorted(reached):
             value = plain_function(reached[name])  # the function under a `@node`
             self.names_met.append((self.label_of_used(name, value, module), value))
@@ -157,35 +158,3 @@ class _Alone(FullDigest):
                 self.names_met.append((self.label(name, module_of(value)), value))
                 return [b"named", name.encode()]
         return super().describe(value)
-
-
-def as_written(fn: Any) -> Any:
-    """Return the function that the user wrote, under its decorators."""
-    if type(fn) is FunctionType and not fn.__closure__ and not fn.__dict__:  # it holds nothing, so it wraps nothing
-        return fn
-    for _ in range(_MOST_WRAPPERS):
-        if (inner := _wrapped_by(fn)) is None:
-            break
-        fn = plain_function(inner)
-    return fn
-
-
-def _wrapped_by(fn: Any) -> Any:
-    """Return the callable directly inside a `partial` or a decorator's wrapper; None if `fn` is neither."""
-    if isinstance(fn, partial):
-        return fn.func
-    if hasattr(fn, "__wrapped__"):
-        return fn.__wrapped__
-    if not isinstance(fn, FunctionType) or not fn.__closure__:
-        return None
-    if decorators_of(fn):  # it has `@…` above its `def`, so it is the decorated function itself
-        return None
-    # A wrapper without `functools.wraps` holds the decorated function in a closure variable.
-    closure_values = cells_of(fn).values()
-    return next((value for value in closure_values if decorators_of(value)), None)
-
-
-def decorators_of(fn: Any) -> bytes:
-    """Return the syntax trees of the decorators above a function's `def`; empty if it has none, or no source."""
-    source = source_of(fn) if isinstance(fn, FunctionType) else None
-    return source.decorators if source else b""

@@ -18,8 +18,8 @@ from hexdag_lab.core.base.secrets import HIDDEN, is_secret_variable
 from hexdag_lab.core.dag.code.identity.clients.libraries import MAX_PARTS, is_memory, is_of_framework, library_of
 from hexdag_lab.core.dag.code.identity.clients.recipe import ClientRecipe, Variable
 from hexdag_lab.core.dag.code.identity.clients.slices import Recipes, changes
-from hexdag_lab.core.dag.code.identity.reached_names import as_written
 from hexdag_lab.core.dag.code.identity.reading import Reading, is_plain
+from hexdag_lab.core.dag.code.identity.wrappers import as_written
 from hexdag_lab.core.dag.code.own_code import THIS, is_own, package_of
 from hexdag_lab.core.dag.code.references import cells_of, module_of
 from hexdag_lab.core.dag.code.syntax import Function

@@ -35,10 +35,10 @@ from hexdag_lab.core.dag.code.identity.content_digest import scope_of
 from hexdag_lab.core.dag.code.identity.definition_source import DefinitionSource, class_in, function_in, source_of
 from hexdag_lab.core.dag.code.identity.full_digest import IMPORT, FullDigest, is_notebook_open
 from hexdag_lab.core.dag.code.identity.imported_modules import ImportWalk, Module
-from hexdag_lab.core.dag.code.identity.reached_names import as_written
 from hexdag_lab.core.dag.code.identity.reading import Reading, has_more_items, is_plain
 from hexdag_lab.core.dag.code.identity.secret_globals import SecretGlobals
 from hexdag_lab.core.dag.code.identity.vendored import IsVendored, WalkWithoutVendored
+from hexdag_lab.core.dag.code.identity.wrappers import as_written
 from hexdag_lab.core.dag.code.lookups import Lookups, lookups_in
 from hexdag_lab.core.dag.code.own_code import is_own, package_of
 from hexdag_lab.core.dag.code.packages import file_of

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from hexdag_lab.core.base.secrets import HIDDEN
-from hexdag_lab.core.dag.code.identity.reached_names import as_written
+from hexdag_lab.core.dag.code.identity.wrappers import as_written
 from hexdag_lab.core.dag.code.references import plain_function
 from hexdag_lab.core.dag.node import NodeSpec
 
