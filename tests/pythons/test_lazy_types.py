@@ -55,6 +55,33 @@ def test_the_types_of_a_function_count_if_it_is_passed_on_and_not_if_it_is_only_
     assert printed_by(tmp_path, TOOLS.format(team="sales")) == before
 
 
+REDEFINED = """
+import enum
+from typing import get_type_hints
+import hexdag_lab as hx
+
+def team(): return get_type_hints(route)["team"].FIRST.value
+
+def show(lab):
+    print(team(), lab.start(hx.Dag.of(team)).wait(20)["team"])
+
+with hx.Lab(pool="inline", store="memory://") as lab:
+    class Team(enum.Enum):
+        FIRST = "sales"
+    def route(team: Team): ...
+    show(lab)
+    class Team(enum.Enum):
+        FIRST = "billing"
+    show(lab)
+    def route(team: Team): ...
+    show(lab)
+"""
+
+
+def test_a_node_gets_the_class_that_a_function_holds_while_their_cells_run_again_in_turn(tmp_path):
+    assert printed_by(tmp_path, REDEFINED) == ["sales sales", "sales sales", "billing billing"]
+
+
 UNDEFINED = """
 from typing import Literal
 import hexdag_lab as hx

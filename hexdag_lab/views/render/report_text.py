@@ -240,7 +240,7 @@ def _decisions(decisions: Sequence[PersonDecision]) -> str:
         counts[sentence] += 1
         latest.pop(sentence, None)  # a decision that is made again overrules those in between, so it goes below them
         latest[sentence] = decision
-    plain_yeses = [sentence for sentence, one in latest.items() if not one["is_no"] and not one["reason"]]
+    plain_yeses = [sentence for sentence, last in latest.items() if not last["is_no"] and not last["reason"]]
     unlisted = 0
     for sentence in plain_yeses[:-MAX_PLAIN_YESES]:
         unlisted += counts[sentence]

@@ -28,7 +28,7 @@ from hexdag_lab.core.base.canon import canonical
 from hexdag_lab.core.dag.code.lookups import ANY_NAME, WORD, Lookups, absolute, lookups_in
 from hexdag_lab.core.dag.code.own_code import THIS, is_own, package_of
 from hexdag_lab.core.dag.code.packages import installed_release
-from hexdag_lab.core.dag.code.references import module_of, plain_function, resolved
+from hexdag_lab.core.dag.code.references import annotations_of, module_of, plain_function, resolved
 from hexdag_lab.core.dag.code.syntax import QUERIED, parsed
 
 from .clients.recipe import ClientRecipe
@@ -93,7 +93,9 @@ class FullDigest(ContentDigest):
         if not types:
             return b""
         self.exceeds_first_scheme = True
-        return b"".join(self.refer_reached(types, module_of(value)))
+        # Python evaluates annotations once, so they keep a class whose cell has run again since.
+        held = [self.refer(hint) for hint in annotations_of(value).values() if self.shows_all_content(hint)]
+        return b"".join([*self.refer_reached(types, module_of(value)), *held])
 
     def is_under_root(self, fn: FunctionType) -> bool:
         """Return whether the root is this function with a decorator, preset arguments or a bound object."""
@@ -140,7 +142,8 @@ class FullDigest(ContentDigest):
 
     def signatures_passed_by(self, definition: FunctionType | type) -> list[bytes]:
         """Return references to the types of the functions that the definition which was described last passes on."""
-        source, reached = source_of(definition), self.last_reached
+        reached = self.last_reached
+        source = source_of(definition)
         names = sorted(source.passed & reached.keys()) if source else ()
         return [types for name in names if (types := self.refer_signature(reached[name]))]
 

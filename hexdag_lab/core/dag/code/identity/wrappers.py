@@ -8,14 +8,14 @@ from hexdag_lab.core.dag.code.references import cells_of, plain_function
 
 from .definition_source import source_of
 
-_MOST_WRAPPERS = 20
+_MAX_WRAPPERS = 20
 
 
 def as_written(fn: Any) -> Any:
     """Return the function that the user wrote, under its decorators."""
     if type(fn) is FunctionType and not fn.__closure__ and not fn.__dict__:  # it holds nothing, so it wraps nothing
         return fn
-    for _ in range(_MOST_WRAPPERS):
+    for _ in range(_MAX_WRAPPERS):
         if (inner := _wrapped_by(fn)) is None:
             break
         fn = plain_function(inner)
