@@ -2,7 +2,7 @@
 
 import pytest
 
-from .test_new_syntax import printed_by
+from .programs import printed_by
 
 TOOLS = """
 import enum

@@ -9,7 +9,8 @@ import pytest
 from hexdag_lab.pickling import pickler
 from hexdag_lab.serialization.preview import preview_of
 from hexdag_lab.worker.code_inputs import secret_in
-from tests.core.processes import output_of
+
+from .programs import printed_by
 
 PROGRAM = """
 {lazy}import json
@@ -25,12 +26,6 @@ dag = hx.Dag.of(total)
 with hx.Lab(pool="inline", store="memory://") as lab:
     print(dag.nodes["total"].digest.hex(), lab.start(dag).wait(20)["total"], sep="|")
 """
-
-
-def printed_by(tmp_path, program):
-    script = tmp_path / "program.py"
-    script.write_text(program)
-    return output_of(f"import runpy; runpy.run_path({str(script)!r}, run_name='__main__')").splitlines()
 
 
 def digest_and_result(tmp_path, **parts):
