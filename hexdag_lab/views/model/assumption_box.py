@@ -27,7 +27,7 @@ from .readings import DecisionPreviewData, ReadingOutcome, other_outcomes, previ
 MAX_NAMED = 8  #: nodes in a sentence
 MAX_UNFOLDED = 10  #: answers of a preview that bring their whole result, which may have pictures
 DECIDED, OWN = "decided", "only in this answer"
-NEW_RUN = "The options are compared on a new run, which gives another result than the one above."
+NEW_RUN = "The options are compared on a new run, whose result differs from the one above."
 
 
 def box_of_node(view: RunView, node: str, *, is_hidden: bool) -> AssumptionBox | None:
@@ -65,7 +65,7 @@ def box_of_node(view: RunView, node: str, *, is_hidden: bool) -> AssumptionBox |
 
 
 def _has_moved(rec: NodeRecord, readings: AssumptionReadings) -> bool:
-    """Whether the option in force now gives another result than the node has, as after a file has changed."""
+    """Whether a new run of the option in force differs from the node's result, as after a file has changed."""
     now = None if readings.present is None else readings.present.result
     return now is not None and rec.result is not None and now.sha256 != rec.result.sha256
 

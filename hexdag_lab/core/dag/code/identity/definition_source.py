@@ -53,7 +53,7 @@ class DefinitionSource(NamedTuple):
     lookups  what it reaches in other ways than by loading a name
     node     its syntax tree;  lines  those of its file, without line ends
     is_masked  its text was stored with a mask in place of a secret
-    passed   the dotted names that it uses in another way than by calling them
+    passed   the dotted names that it uses as values, and does not just call
     types    for a function: the names in the annotations of its signature, with their attributes
     """
 

@@ -82,7 +82,7 @@ class FullDigest(ContentDigest):
     def refer_signature(self, value: Any) -> bytes:
         """Return references to the user's types in the annotations of a function; nothing for any other value.
 
-        A call ignores them. But whoever gets the function itself can read them, as an agent does for a tool."""
+        These types can change a result: an agent, for example, builds a tool's schema from its annotations."""
         is_helper = type(value) is FunctionType and value is not self.root and self.is_users(module_of(value))
         source = source_of(value) if is_helper else None
         if source is None or self.is_under_root(value):
