@@ -9,6 +9,7 @@ import hexdag_lab as hx
 from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
 from hexdag_lab.core.dag.code.identity import content_digest
 from hexdag_lab.pickling import older_python, ship
+from hexdag_lab.worker.steps import tool_code
 from tests.tools.desk import until
 
 SAID = rf"packed by Python 3\.10, and this is Python 3\.{sys.version_info[1]}.*function of {{}} as it was.*stays"
@@ -124,6 +125,39 @@ def test_a_queue_goes_on_with_its_cases(url, define):
         desk.wait(20)
         assert {key: case.results["doubled"] for key, case in desk.cases.items()} == {"T1": 2, "T2": 10}
         assert not desk.inbox()
+
+
+REFUNDS = """
+import hexdag_lab as hx
+
+@hx.tool(approve=lambda amount: amount > 50)
+def refund(amount):
+    return f"paid {amount}"
+
+@hx.node
+def solve():
+    return [refund(40), refund(500), refund(900)]
+"""
+
+
+def test_only_a_call_that_still_waits_is_put_to_the_vote_again(url, define, monkeypatch):
+    weekly = define(REFUNDS)
+    with monkeypatch.context() as then, old_lab(url) as lab:
+        then.setattr(tool_code, "_instructions_of", lambda code: ["bytecode of 3.10"])
+        run = lab.start(hx.Dag.of(weekly.solve), run_id="weekly")
+        run.wait_for_inbox(20)[0].vote("dana", "reject")
+        (before,) = run.wait_for_inbox(20)
+    define(REFUNDS)
+    with hx.Lab(pool="inline", store=url, owner="dana") as lab:
+        run = lab.attach("weekly")
+        (call,) = run.wait_for_inbox(20)
+        assert call.id != before.id
+        assert call.step.arguments == {"amount": 900}
+        call.vote("dana", "approve")
+        small, rejected, large = run.wait(20)["solve"]
+        assert (small, large) == ("paid 40", "paid 900")
+        assert "dana said no" in rejected
+        assert [action.arguments["amount"] for action in run.actions] == [40, 900]
 
 
 def test_after_a_reload_a_queue_goes_on_under_a_leader_without_its_functions(url, define):
