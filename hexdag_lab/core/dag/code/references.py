@@ -75,7 +75,14 @@ def annotations_of(value: FunctionType | type) -> dict[str, Any]:
 def complete_model(cls: Any) -> bool:
     """Let a pydantic model look up classes that were defined after it, as on its first use. Return whether it did."""
     is_incomplete = vars(cls).get("__pydantic_complete__") is False and hasattr(cls, "model_rebuild")
-    return is_incomplete and bool(cls.model_rebuild(raise_errors=False, _parent_namespace_depth=0))
+    if not is_incomplete:
+        return False
+    from pydantic import PydanticUserError  # slow to load, but a model has loaded it already
+
+    try:
+        return bool(cls.model_rebuild(raise_errors=False, _parent_namespace_depth=0))
+    except PydanticUserError:  # such as a base whose fields only a subclass's `model_config` allows
+        return False
 
 
 def value_of_alias(alias: TypeAliasType) -> Any:

@@ -29,8 +29,9 @@ _EFFECTLESS = frozenset({
     "collections.Counter", "collections.OrderedDict", "collections.defaultdict", "collections.deque",
     "dataclasses.field", "datetime.date", "datetime.datetime", "datetime.time", "datetime.timedelta",
     "decimal.Decimal", "enum.auto", "fractions.Fraction", "logging.getLogger", "pathlib.Path", "pathlib.PurePath",
-    "pathlib.PurePosixPath", "re.compile", "types.MappingProxyType", "typing.TypeVar",
+    "pathlib.PurePosixPath", "pydantic.Field", "re.compile", "types.MappingProxyType", "typing.TypeVar",
 })  # fmt: skip
+UNKNOWN = sentinel("UNKNOWN")  #: the value of an expression that cannot be evaluated again
 
 
 class WrittenAttribute(NamedTuple):
@@ -39,6 +40,7 @@ class WrittenAttribute(NamedTuple):
     code       its expression, if it can be computed again;  calls  the functions that this calls
     is_definition  it is a function or a class, whose source is part of the digest
     decorated  a decorator may have replaced it by anything
+    is_bare    it has an annotation, but no value
     inner      for a nested class: the attributes of its body
     """
 
@@ -46,6 +48,7 @@ class WrittenAttribute(NamedTuple):
     calls: tuple[tuple[str, ...], ...] = ()
     is_definition: bool = False
     decorated: bool = False
+    is_bare: bool = False
     inner: Mapping[str, WrittenAttribute] = MappingProxyType({})
 
 
@@ -77,6 +80,8 @@ def _defined_by(statement: ast.stmt) -> Iterator[tuple[str, WrittenAttribute]]:
                 yield from _defined_by(ast.Assign([target], value))
         case ast.AnnAssign(target=ast.Name(id=name), value=ast.expr() as value):  # a: int = 1
             yield name, attribute_from(value)
+        case ast.AnnAssign(target=ast.Name(id=name)):  # a: int
+            yield name, WrittenAttribute(is_bare=True)
         case _:
             yield from _defined_somewhere_in(statement)
 
@@ -181,16 +186,28 @@ def has_written_value(attribute: WrittenAttribute, value: Any, namespace: Mappin
     """Return whether an attribute's expression, evaluated again in `namespace`, gives its present `value`.
 
     Return False if the expression cannot be evaluated, or might have side effects."""
-    if attribute.code is None or not all(_has_no_effect(path, namespace) for path in attribute.calls):
-        return False
     if isinstance(value, Enum):  # cannot be changed after the class was made
-        return True
+        return _is_computable(attribute, namespace)
+    expected = written_value(attribute, namespace)
     try:
-        expected = eval(attribute.code, dict(namespace))
         # `dataclass` replaces `field(…)` by its default.
         return _is_same_value(value, expected.default if isinstance(expected, Field) else expected)
-    except Exception:  # a name has been deleted since the class was made, or an array compares item by item
+    except Exception:  # an array compares item by item
         return False
+
+
+def _is_computable(attribute: WrittenAttribute, namespace: Mapping[str, Any]) -> bool:
+    return attribute.code is not None and all(_has_no_effect(path, namespace) for path in attribute.calls)
+
+
+def written_value(attribute: WrittenAttribute, namespace: Mapping[str, Any]) -> Any:
+    """Evaluate an attribute's expression again. Return `UNKNOWN` if that fails, or might have side effects."""
+    if attribute.code is None or not _is_computable(attribute, namespace):
+        return UNKNOWN
+    try:
+        return eval(attribute.code, dict(namespace))
+    except Exception:  # a name has been deleted since the class was made
+        return UNKNOWN
 
 
 def _is_same_value(first: Any, second: Any) -> bool:

@@ -15,6 +15,7 @@ from __future__ import annotations
 import ast
 import dis
 import linecache
+import re
 import sys
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -54,7 +55,7 @@ class DefinitionSource(NamedTuple):
     node     its syntax tree;  lines  those of its file, without line ends
     is_masked  its text was stored with a mask in place of a secret
     passed   the dotted names that it uses as values, and does not just call
-    types    for a function: the names in the annotations of its signature, with their attributes
+    types    the names in a function's annotations, with their attributes; for a class, only those in quotes
     """
 
     tree: bytes
@@ -203,9 +204,28 @@ def _read_function(file: _File, code: CodeType) -> DefinitionSource | None:
 def _types_in(tree: Any) -> tuple[tuple[str, ...], ...]:
     """Return the names in a function's annotations: ("models", "Team") for `models.Team`."""
     written = [part.annotation for part in ast.walk(tree.args) if isinstance(part, ast.arg)]
-    annotations = filter(None, [*written, getattr(tree, "returns", None)])
+    annotations = list(filter(None, [*written, getattr(tree, "returns", None)]))
     parts = (part for annotation in annotations for part in ast.walk(annotation))
-    return tuple(sorted(_chains_in(parts)))
+    return tuple(sorted(_chains_in(parts) | _quoted_in(annotations)))
+
+
+def _quoted_types_in(tree: ast.ClassDef) -> tuple[tuple[str, ...], ...]:
+    """Return the other types that the annotations of a class name in quotes: ("Line",) for `list["Line"]`."""
+    annotations = (statement.annotation for statement in tree.body if isinstance(statement, ast.AnnAssign))
+    return tuple(sorted(_quoted_in(annotations) - {(tree.name,)}))
+
+
+def _quoted_in(annotations: Iterable[ast.AST]) -> set[tuple[str, ...]]:
+    chains: set[tuple[str, ...]] = set()
+    for annotation in annotations:
+        match annotation:
+            case ast.Constant(str(text)):
+                chains |= {tuple(name.split(".")) for name in re.findall(r"[\w.]+", text)}
+            case ast.Subscript(value) if attribute_chain(value)[-1:] == ("Literal",):  # its strings are values
+                continue
+            case ast.Subscript() | ast.Tuple() | ast.BinOp():
+                chains |= _quoted_in(ast.iter_child_nodes(annotation))
+    return chains
 
 
 def _chains_in(nodes: Iterable[ast.AST]) -> set[tuple[str, ...]]:
@@ -253,7 +273,9 @@ def class_in(text: str, name: str) -> DefinitionSource | None:
 def _read_class(tree: ast.ClassDef, lines: Sequence[str]) -> DefinitionSource:
     """Return the source of a class statement, with how its body defines each attribute. `lines` are its file's."""
     source = _read_definition(tree, _class_names(tree))
-    return source._replace(written=written_in(tree.body, tree.name), node=tree, lines=lines)
+    return source._replace(
+        written=written_in(tree.body, tree.name), node=tree, lines=lines, types=_quoted_types_in(tree)
+    )
 
 
 def _parsed_file(filename: str, module_globals: dict[str, Any]) -> _File | None:

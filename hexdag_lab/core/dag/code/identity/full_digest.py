@@ -2,10 +2,10 @@
 
 It adds the order in dicts, imports inside functions (see `imported_modules`), own modules that are used as a whole,
 globals that are named in strings (see `lookups`), views of dicts, docstrings that are read, the types in the signature
-of a function that is passed on, and the releases of packages that have no `__version__`. It leaves out Python's caches,
-and the release of IPython behind a notebook's `open`. Where there is none of this, both schemes give the same digest.
-A method that finds any of it sets `exceeds_first_scheme`, which tells the caller that the digest under the first scheme
-has to be computed separately.
+of a function that is passed on, what a definition holds of earlier ones (see `held_values`), and the releases of
+packages that have no `__version__`. It leaves out Python's caches, and the release of IPython behind a notebook's
+`open`. Where there is none of this, both schemes give the same digest. A method that finds any of it sets
+`exceeds_first_scheme`, which tells the caller that the digest under the first scheme has to be computed separately.
 
 To "describe" an object is to list its content as bytes. To "refer" to one of its parts is to write plain data out, and
 to queue anything else and write its index in the queue. "Own" code is the user's, and not a library's.
@@ -28,12 +28,13 @@ from hexdag_lab.core.base.canon import canonical
 from hexdag_lab.core.dag.code.lookups import ANY_NAME, WORD, Lookups, absolute, lookups_in
 from hexdag_lab.core.dag.code.own_code import THIS, is_own, package_of
 from hexdag_lab.core.dag.code.packages import installed_release
-from hexdag_lab.core.dag.code.references import annotations_of, module_of, plain_function, resolved
+from hexdag_lab.core.dag.code.references import module_of, plain_function, resolved
 from hexdag_lab.core.dag.code.syntax import QUERIED, parsed
 
 from .clients.recipe import ClientRecipe
 from .content_digest import ContentDigest, scope_of
 from .definition_source import DefinitionSource, source_of
+from .held_values import fields_of, outdated_annotations, outdated_parts
 from .imported_modules import ImportWalk, Module
 from .reading import Plain, Reading, is_plain
 from .wrappers import as_written
@@ -87,15 +88,18 @@ class FullDigest(ContentDigest):
         source = source_of(value) if is_helper else None
         if source is None or self.is_under_root(value):
             return b""
-        scope = value.__globals__
-        named = (self.follow_attributes(name, resolved(scope.get(name)), rest) for name, *rest in source.types)
-        types = {name: kind for name, kind in named if self.is_users_type(kind) and self.shows_all_content(kind)}
+        types = self.annotated_types(source, value.__globals__)
         if not types:
             return b""
         self.exceeds_first_scheme = True
         # Python evaluates annotations once, so they keep a class whose cell has run again since.
-        held = [self.refer(hint) for hint in annotations_of(value).values() if self.shows_all_content(hint)]
+        held = map(self.refer, outdated_annotations(value, self.reading))
         return b"".join([*self.refer_reached(types, module_of(value)), *held])
+
+    def annotated_types(self, source: DefinitionSource, scope: Mapping[str, Any]) -> dict[str, Any]:
+        """Return the user's types among `source.types`, by name, if they can be hashed whole."""
+        named = (self.follow_attributes(name, resolved(scope.get(name)), rest) for name, *rest in source.types)
+        return {name: kind for name, kind in named if self.is_users_type(kind) and self.shows_all_content(kind)}
 
     def is_under_root(self, fn: FunctionType) -> bool:
         """Return whether the root is this function with a decorator, preset arguments or a bound object."""
@@ -103,8 +107,11 @@ class FullDigest(ContentDigest):
         return fn is getattr(written, "__func__", written)
 
     def is_users_type(self, value: Any) -> bool:
-        """Return whether a value is one of the user's classes or aliases. An assigned `Literal[…]` has no module."""
-        return self.is_users(module_of(value)) if isinstance(value, type | TypeAliasType) else bool(get_args(value))
+        """Return whether a value is one of the user's classes or aliases, or a constant as in `Field(le=LIMIT)`."""
+        if isinstance(value, type | TypeAliasType):
+            return self.is_users(module_of(value))
+        is_constant = value is not None and is_plain(value)
+        return is_constant or bool(get_args(value))  # an assigned `Literal[…]` has no module
 
     def refer_without_members(self, value: Any) -> bytes:
         """Return a reference as the first scheme does, so that an own module counts by its name only.
@@ -139,6 +146,20 @@ class FullDigest(ContentDigest):
                 self.exceeds_first_scheme = True
                 parts.append(canonical(keys))
         return parts
+
+    def describe_class(self, cls: type) -> list[bytes]:
+        """Describe a class, with the types that its fields name in quotes, and with what it holds that is outdated."""
+        parts = super().describe_class(cls)
+        source = source_of(cls) if parts[0] == b"class" else None
+        if source is None:
+            return parts
+        quoted = self.annotated_types(source, scope_of(cls)) if source.types and fields_of(cls) else {}
+        held = outdated_parts(cls, source, self.reading)
+        if not (quoted or held):
+            return parts
+        self.exceeds_first_scheme = True
+        parts += self.refer_reached({**self.last_reached, **quoted}, cls.__module__)
+        return [*parts, b"holds", *map(self.refer_without_members, held)]
 
     def signatures_passed_by(self, definition: FunctionType | type) -> list[bytes]:
         """Return references to the types of the functions that the definition which was described last passes on."""
@@ -401,6 +422,8 @@ def _shows_all_content(value: Any, reading: Reading) -> bool:
         _, is_whole = reading.is_whole.get(id(part), (part, True))
         if not (is_whole and walk.known):
             return False
+    if walk.known:  # so a tool's nested types need one walk, and not one each
+        reading.is_whole.update((id(part), (part, True)) for part in walk.queue if isinstance(part, type))
     return walk.known
 
 
