@@ -33,6 +33,16 @@ CASES = {
     "default in Field": (RATE, "class A(BaseModel):\n    a: int = Field(RATE)", "A().a"),
     "computed default": (CALL, "class A(BaseModel):\n    a: int = rate()", "A().a"),
     "limit": (RATE, "class A(BaseModel):\n    a: Annotated[int, Field(le=RATE)]", "A.model_fields['a'].metadata[0].le"),
+    "alias of a field": (
+        "NAME = 'a%d'",
+        "class A(BaseModel):\n    a: int = Field(0, alias=NAME)",
+        "A.model_fields['a'].alias[1]",
+    ),
+    "recursive alias": (
+        "type Kind = Literal[%d] | list[Kind]",
+        "class A(BaseModel):\n    a: Kind",
+        "A.model_json_schema()['$defs']['Kind']['anyOf'][0]['const']",
+    ),
     "base of a model": (LINE, "class A(Line):\n    a: int = 0", "A().units"),
     "base": ("class Base:\n    def f(self): return %d", "class A(Base):\n    def g(self): return self.f()", "A().g()"),
     "dataclass": (TEAM, "@dataclasses.dataclass\nclass A:\n    a: Team", "dataclasses.fields(A)[0].type.A.value"),
@@ -122,6 +132,7 @@ from pydantic import AfterValidator, BaseModel, Field
 from hexdag_lab.core.dag.code.identity.function_code import code_of
 
 TAGS, ZEROS = ["a"], np.zeros(2)
+city = "Paris"
 
 class Team(enum.StrEnum):
     SALES = enum.auto()
@@ -132,6 +143,7 @@ class Tree[T](BaseModel, use_attribute_docstrings=True, arbitrary_types_allowed=
     children: list["Tree"] = Field(default_factory=lambda: [])
     size: Annotated[int, Field(gt=0, default=3), AfterValidator(lambda size: size)]
     team: Team = Team.SALES
+    home: Annotated[str, "the city of the Team"] = ""
     tags: list[str] = TAGS
     weight: float = math.nan
     zeros: np.ndarray = ZEROS
@@ -144,7 +156,9 @@ class Row:
 class Last(Row):
     def size(self): ...
 
-def work(): return Tree, Last
+def weather(place: Annotated[str, "the city to look up"]): ...
+
+def work(): return Tree, Last, weather
 
 print(code_of(work).first)
 """

@@ -191,7 +191,7 @@ def has_written_value(attribute: WrittenAttribute, value: Any, namespace: Mappin
     expected = written_value(attribute, namespace)
     try:
         # `dataclass` replaces `field(…)` by its default.
-        return _is_same_value(value, expected.default if isinstance(expected, Field) else expected)
+        return is_same_value(value, expected.default if isinstance(expected, Field) else expected)
     except Exception:  # an array compares item by item
         return False
 
@@ -210,7 +210,7 @@ def written_value(attribute: WrittenAttribute, namespace: Mapping[str, Any]) -> 
         return UNKNOWN
 
 
-def _is_same_value(first: Any, second: Any) -> bool:
+def is_same_value(first: Any, second: Any) -> bool:
     """Return whether two values are equal in type, in content and in the order of their dicts."""
     if first is second:
         return True

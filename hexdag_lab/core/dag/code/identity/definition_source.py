@@ -223,6 +223,8 @@ def _quoted_in(annotations: Iterable[ast.AST]) -> set[tuple[str, ...]]:
                 chains |= {tuple(name.split(".")) for name in re.findall(r"[\w.]+", text)}
             case ast.Subscript(value) if attribute_chain(value)[-1:] == ("Literal",):  # its strings are values
                 continue
+            case ast.Subscript(value, ast.Tuple([kind, *_])) if attribute_chain(value)[-1:] == ("Annotated",):
+                chains |= _quoted_in([kind])  # the rest describes it, often in words
             case ast.Subscript() | ast.Tuple() | ast.BinOp():
                 chains |= _quoted_in(ast.iter_child_nodes(annotation))
     return chains

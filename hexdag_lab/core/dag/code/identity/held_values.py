@@ -16,30 +16,32 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from enum import Enum
 from types import FunctionType, SimpleNamespace
-from typing import Any, get_type_hints
+from typing import Any, TypeAliasType, get_type_hints
 
 from hexdag_lab.core.dag.code.references import annotations_of, resolved
 from hexdag_lab.core.dag.code.syntax import Function
 
-from .class_values import UNKNOWN, WrittenAttribute, written_value
+from .class_values import UNKNOWN, WrittenAttribute, is_same_value, written_value
 from .content_digest import ContentDigest, scope_of_class
 from .definition_source import DefinitionSource, functions_in, source_of
-from .reading import Reading, is_plain
+from .reading import Plain, Reading, is_plain
 
 type Pair = tuple[Any, Any]  #: a value that is held, and what its expression gives now
 type Pairs = Iterator[Pair]
 
 _FIELD_PARTS = ("default", "default_factory", "metadata", "examples")
+#: Where a field gives none of these, pydantic may take them from a docstring or from a generator.
+_FIELD_TEXTS = ("description", "title", "alias", "validation_alias", "serialization_alias")
 
 
 def outdated_annotations(fn: FunctionType, reading: Reading) -> list[Any]:
     """Return the annotations of a function that differ from what their text means now."""
-    return _outdated(_annotations(fn), reading)
+    return _differences(_annotations(fn), reading)
 
 
 def outdated_parts(cls: type, source: DefinitionSource, reading: Reading) -> list[Any]:
     """Return the bases, fields, members and methods' defaults of a class that differ from what their text means now."""
-    return _outdated(_parts(cls, source), reading)
+    return _differences(_parts(cls, source), reading)
 
 
 def fields_of(cls: type) -> Mapping[str, Any]:
@@ -48,13 +50,14 @@ def fields_of(cls: type) -> Mapping[str, Any]:
     return fields
 
 
-def _outdated(pairs: Iterable[Pair], reading: Reading) -> list[Any]:
-    return [held for held, present in pairs if not _is_same(held, present, reading)]
+def _differences(pairs: Iterable[Pair], reading: Reading) -> list[Any]:
+    """Return (position, held value) for each pair that differs. Two fields may hold each other's earlier value."""
+    return [(index, held) for index, (held, present) in enumerate(pairs) if not _is_same(held, present, reading)]
 
 
 def _is_same(held: Any, present: Any, reading: Reading) -> bool:
     with suppress(Exception):  # an array compares item by item
-        if held is present or (type(held) is type(present) and held == present):
+        if is_same_value(held, present):
             return True
     return _content(held, reading) == _content(present, reading)
 
@@ -111,8 +114,8 @@ def _model_field(field: Any, annotation: Any, attribute: WrittenAttribute, names
     yield field.annotation, present.annotation
     if default is not UNKNOWN or attribute.is_bare:
         yield from ((getattr(field, part), getattr(present, part)) for part in _FIELD_PARTS)
-        if present.description:  # else it may come from a docstring
-            yield field.description, present.description
+        given = (part for part in _FIELD_TEXTS if getattr(present, part))
+        yield from ((getattr(field, part), getattr(present, part)) for part in given)
     elif is_plain(field.default):  # as in `= os.getenv("REGION")`: only the value tells what the call gave
         yield field.default, UNKNOWN
 
@@ -145,47 +148,57 @@ def _members(cls: type, source: DefinitionSource, namespace: Mapping[str, Any]) 
     members = cls.__members__ if issubclass(cls, Enum) and "__new__" not in source.written else {}
     for name, attribute in source.written.items():
         if name in members:
-            held, present = members[name].value, written_value(attribute, namespace)
+            held = members[name].value
+            present = written_value(attribute, namespace)
             if type(held) is type(present):
                 yield held, present
 
 
 def _content(value: Any, reading: Reading) -> set[bytes]:
-    """Return a digest of a value, and one of each own class that it holds.
+    """Return a digest of a value, and one of each own class or alias that it holds.
 
-    It is a set, because a model that names itself holds its earlier, equal class once its cell has run again."""
+    It is a set, because a type that names itself holds its earlier, equal version once its cell has run again."""
     digests = set()
     values = [value]
     for each in values:  # grows during the loop
         walk = _HeldDigest(each, reading)
         digests.add(walk.digest())
-        values += [cls for cls in walk.classes if not any(cls is known for known in values)]
+        values += [kind for kind in walk.types if not any(kind is known for known in values)]
     return digests
 
 
 class _HeldDigest(ContentDigest):
-    """Hashes what a value holds, without following names to their present values. Own classes count by name only.
+    """Hashes what a value holds, without following names to their present values.
 
-    Attributes:
-        classes: Those classes."""
+    Own classes and aliases count by name only, and are collected in `types`."""
 
     def __init__(self, root: Any, reading: Reading) -> None:
         super().__init__(root, reading)
-        self.classes: list[type] = []
+        self.types: list[Any] = []
 
     def digest(self) -> bytes:
+        references = self.refer_parts_of_root()
+        return self.reading.digest([*references, *self.described()])
+
+    def refer_parts_of_root(self) -> list[bytes]:
+        if isinstance(self.root, TypeAliasType):
+            return self.describe(self.root)
         source = self.source_of_own(self.root)
         if source is None:
-            return self.reading.digest([self.refer(self.root), *self.described()])
+            return [self.refer(self.root)]
         held = [self.refer(value) for value, _ in _parts(self.root, source)]
-        attributes = self.refer_all(dict(self.attributes_set_later(self.root, source)))
-        return self.reading.digest([source.tree, *held, *attributes, *self.described()])
+        attributes = dict(self.attributes_set_later(self.root, source))
+        return [source.tree, *held, *self.refer_all(attributes)]
 
     def refer(self, value: Any) -> bytes:
-        if self.source_of_own(value) is None:
+        is_own_alias = isinstance(value, TypeAliasType) and self.is_own(value)
+        if not is_own_alias and self.source_of_own(value) is None:
             return super().refer(value)
-        self.classes.append(value)
-        return f"class {value.__qualname__}".encode()
+        self.types.append(value)
+        return f"type {value.__name__}".encode()
+
+    def by_value(self, plain: Plain) -> bytes:
+        return plain.ordered
 
     def source_of_own(self, value: Any) -> DefinitionSource | None:
         return source_of(value) if isinstance(value, type) and self.is_own(value) else None
