@@ -7,7 +7,7 @@ from typing import Any
 
 from hexdag_lab.core.base.codec import record
 
-from . import checks
+from . import checks, text
 from .caveat import as_findings, caveats_of
 from .digits import rounded_pair
 from .figures import EvidenceFigures
@@ -15,7 +15,6 @@ from .figures import Gain as Gain  # stores and programs name these three here
 from .figures import HoldoutVerdict as HoldoutVerdict
 from .figures import SimplerExperiment as SimplerExperiment
 from .finding import Finding, Reader, worst_first
-from .text import evidence_lines, steps_of
 
 _NOT_IN_JSON = ("old_caveats", "found", "predictions", "row_changes", "whole_file")
 
@@ -119,9 +118,9 @@ class Evidence(EvidenceFigures):
             reader: How places and options are spelled: for "python", a "terminal", or an "agent".
             with_texts: Whether to show the first changed rows, in place of their numbers.
         """
-        lines = evidence_lines(self, self.findings, reader, with_texts=with_texts)
+        lines = text.evidence_lines(self, self.findings, reader, with_texts=with_texts)
         if steps:
-            lines += [f"  {step}" for step in steps_of(self)]
+            lines += [f"  {step}" for step in text.steps_of(self)]
         return tuple(lines)
 
     def loss_against(self, earlier: Evidence) -> str:
