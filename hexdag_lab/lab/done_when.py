@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import inspect
+from textwrap import dedent
 from typing import Any
 
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.base.field_types import brief
 from hexdag_lab.core.dag.code.identity.function_code import code_of
+from hexdag_lab.core.dag.code.secrets import masked_code
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.proposals.goal_check import DoneWhen
 from hexdag_lab.runtime.artifacts.shipping import Shipping
@@ -29,11 +31,16 @@ def ship_done_when(shipping: Shipping, function: Any) -> DoneWhen | None:
     return DoneWhen(
         name=name if name.isidentifier() else "done_when",
         code=shipping.function(function, "done_when"),
-        digest=digest_of_check(function),
+        digest=code_of(function).digest.hex(),
         parameters=tuple(parameter.name for parameter in parameters),
         optional=tuple(parameter.name for parameter in parameters if parameter.default is not parameter.empty),
+        source=_source_of(function),
     )
 
 
-def digest_of_check(function: Any) -> str:
-    return code_of(function).digest.hex() if inspect.isfunction(function) else ""
+def _source_of(function: Any) -> str:
+    try:
+        source = inspect.getsource(function)
+    except OSError, TypeError:  # a `partial`, or a function that was typed at a prompt
+        return ""
+    return masked_code(dedent(source))

@@ -433,9 +433,9 @@ class Lab:
         Args:
             run_id: The run's name. Defaults to the name of the notebook.
             **start: Arguments of `Lab.start`. `inputs` replace those of an earlier session. Another `goal`,
-                `budget`, `policy` or `allow` is proposed, and the run's present policy decides. Its owner can change
-                `tool_policy` among those under which one person decides. `schedule` and `done_when` only apply to a
-                new run, or to one that `%%ask` has started; any other warns if they differ.
+                `done_when`, `budget`, `policy` or `allow` is proposed, and the run's present policy decides. Its owner
+                can change `tool_policy` among those under which one person decides. `schedule` only applies to a new
+                run, or to one that `%%ask` has started; any other warns if it differs.
 
         Raises:
             Refused: Outside of a notebook, or if another run follows it and has called an action. Also if the run

@@ -21,6 +21,7 @@ from hexdag_lab.core.base.errors import (
     GoalNotMet,
     HexdagError,
     NotFinished,
+    Refused,
     RunFailed,
     StaleWarning,
     StoreUnavailable,
@@ -29,6 +30,7 @@ from hexdag_lab.core.base.errors import (
 from hexdag_lab.core.base.safe_text import safe
 from hexdag_lab.core.base.wording import counted, first_few
 from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.discussion.goal_checks import can_reopen_check, has_check_failed
 from hexdag_lab.core.machine.execution.lost_results import lost
 from hexdag_lab.core.machine.execution.pruning import is_pruned
 from hexdag_lab.core.machine.explain.forgotten_actions import action_warnings
@@ -154,7 +156,7 @@ def results_or_raise(connection: Connection, view: RunView) -> dict[str, Any]:
     """Return the results of a run that has no work left, and warn of whatever the user may have missed.
 
     If the run has not succeeded, raise `RunFailed`, with the results that can be read. If it has missed its goal,
-    raise `GoalNotMet`.
+    raise `GoalNotMet`. If the check of its goal has failed, raise that error.
     """
     _warn_of_loose_ends(view)
     _warn_once(connection, view, lost_note_warnings(view.state))
@@ -173,12 +175,33 @@ def results_or_raise(connection: Connection, view: RunView) -> dict[str, Any]:
     warn_of_outdated(view, results)
     _warn_of_missing_metrics(view, results)
     for text in unmet_goal(view.state):
-        if has_missed_goal(view.state):
-            error = GoalNotMet(f"run {view.id}: {text}", {})
+        if (error := _goal_error(view.state, f"run {view.id}: {text}")) is not None:
             error.results = results  # set afterwards, so that lazy results are not loaded
             raise error
-        warn_user(f"run {view.id}: {text}", UserWarning)  # the check has no answer, or a repair waits for its vote
+        warn_user(f"run {view.id}: {text}", UserWarning)  # the check has only a score, or a repair waits for its vote
     return results
+
+
+def _goal_error(state: RunState, text: str) -> RunFailed | None:
+    """Return the error for a goal that is not met, or whose check has failed; None if the results may be returned."""
+    if has_missed_goal(state):
+        return GoalNotMet(text, {})
+    check = state.discussion.goal_check
+    if check is None or not has_check_failed(state):
+        return None
+    if check.failure is None:  # it has hung, or could not be loaded
+        return RunFailed(text, {})
+    error = _with_details(_error(text, check.failure), check.failure)
+    return tracebacks.caused_by(error, check.failure)
+
+
+def reopen_goal_check(connection: Connection, state: RunState) -> bool:
+    """Have a `done_when` that has failed called once more, since its model may be back. Returns whether it is."""
+    if not can_reopen_check(state):
+        return False
+    with suppress(Refused):  # no process leads the run, so the error that is recorded stands
+        return connection.command(state.run, ms.ReopenGoalCheck(time.time(), connection.owner.id)) is True
+    return False
 
 
 def _warn_of_loose_ends(view: RunView) -> None:

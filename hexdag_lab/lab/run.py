@@ -107,6 +107,7 @@ from .results import (
     STORED_WITHIN,
     has_all_results,
     remake_lost,
+    reopen_goal_check,
     results_of,
     results_or_raise,
     warn_of_outdated,
@@ -603,7 +604,8 @@ class Run:
             The results by node; a large one is loaded when it is used. If some are outdated, a `StaleWarning` says why.
 
         Raises:
-            RunFailed: If a node has failed, the run was cancelled, or it has a goal and no plan.
+            RunFailed: If a node has failed, the run was cancelled, or it has a goal and no plan. If `done_when` has
+                failed, it is called once more. Its error is then raised as a `RunFailed` of that error's own class.
             GoalNotMet: If `done_when` has said no to the results, and no repair is open.
             TimeoutError: After `timeout` seconds.
             WouldBlock: In a notebook, if nodes lack results, and the run cannot continue until a person decides.
@@ -620,6 +622,8 @@ class Run:
             # Results that were only in the memory of a worker that is gone have to be computed again.
             if remake_lost(self._connection, state):
                 state = self._wait_until(feed, _rests_with_nothing_lost, timeout)
+            if reopen_goal_check(self._connection, state):
+                state = self._wait_until(feed, _rests, timeout)
             self._connection.surroundings.warn(self.id)  # shows the warnings that the workers have sent for this run
             view = self._checked_view()
             if not _has_woken(view.state, since=state):
@@ -654,6 +658,8 @@ class Run:
                 state = await wait_until(_rests)
             if await asyncio.to_thread(remake_lost, self._connection, state):
                 state = await wait_until(_rests_with_nothing_lost)
+            if await asyncio.to_thread(reopen_goal_check, self._connection, state):
+                state = await wait_until(_rests)
             await asyncio.to_thread(self._connection.surroundings.warn, self.id)
             await asyncio.to_thread(file_comparer(self))
             view = self.view

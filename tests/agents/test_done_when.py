@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import asyncio
 import io
+import re
+import runpy
 import time
 from functools import partial
 from pathlib import Path
@@ -15,6 +18,7 @@ from hexdag_lab.agents.assistants.tools.toolbox import Toolbox
 from hexdag_lab.cli import main
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.machine.evolve import replayed
+from hexdag_lab.core.machine.explain.goal import is_success
 from hexdag_lab.core.machine.proposals.outcomes import lessons
 from hexdag_lab.testing.endpoint import ScriptedEndpoint
 from hexdag_lab.views.model.run_panel import header
@@ -95,8 +99,10 @@ def wait_unmet(run, match="the goal is not met"):
 
 
 def wait_unchecked(run, match):
-    with pytest.warns(UserWarning, match=match):
-        return run.wait(PATIENCE)
+    with pytest.raises(hx.RunFailed, match=match) as raised:
+        run.wait(PATIENCE)
+    assert not isinstance(raised.value, hx.GoalNotMet)
+    return raised.value.results
 
 
 @pytest.fixture
@@ -133,12 +139,93 @@ def team():
 )
 def test_it_takes_results_by_name_and_answers_as_a_test_does(lab, recwarn, check, met, reason):
     run = lab.start(hx.Dag.of(facts, hx.NodeSpec("report", lambda facts: facts)), done_when=check)
-    results = wait_unmet(run, reason) if met is False else run.wait(PATIENCE)
+    wait = {True: lambda run, _: run.wait(PATIENCE), False: wait_unmet, None: wait_unchecked}[met]
+    results = wait(run, re.escape(reason))
     assert results["report"] == "900 euros"
     assert (run.status, run.goal_check.met, run.goal_check.version) == ("SUCCEEDED", met, 1)
     assert reason in run.goal_check.reason
-    warned = [str(each.message) for each in recwarn if "the goal is" in str(each.message)]
-    assert [reason in text for text in warned] == ([True] if met is None else [])
+    assert [each for each in recwarn if "the goal is" in str(each.message)] == []
+
+
+def asserts(result):
+    assert "euros" in result, "it names no price"
+
+
+def asserts_and_returns(result):
+    assert "euros" in result, "it names no price"
+    return len(result) < 20
+
+
+def says_only_yes(result):
+    assert result
+    if "dollars" in result:
+        return True
+    return None
+
+
+async def asserts_later(result):
+    asserts(result)
+    return True
+
+
+@pytest.mark.parametrize("check", [asserts, asserts_and_returns, asserts_later, partial(asserts)])
+def test_a_failed_assert_is_a_no_and_its_message_the_reason(lab, check):
+    run = lab.start(hx.Dag.of(report), done_when=check)
+    assert wait_unmet(run, "not met in v1: it names no price") == {"report": "Sorry"}
+    run.set_result("report", "900 euros").wait(PATIENCE)
+    assert run.wait(PATIENCE) == {"report": "900 euros"}
+    assert run.goal_check.met is True
+
+
+def test_the_reason_of_a_bare_assert_is_its_line(lab, tmp_path):
+    (tmp_path / "goal.py").write_text("def cites(result):\n    assert '[1]' in result\n")
+    run = lab.start(hx.Dag.of(report), done_when=runpy.run_path(str(tmp_path / "goal.py"))["cites"])
+    wait_unmet(run)
+    assert run.goal_check.reason == "assert '[1]' in result"
+
+
+def test_none_does_not_meet_the_goal_if_the_check_can_return_a_verdict(lab):
+    wait_unchecked(lab.start(hx.Dag.of(facts), done_when=says_only_yes), "no truth value")
+
+
+def fails(log, times):
+    def check(report):
+        if len(lines(Path(log))) <= times:
+            raise ConnectionError("the judge is down")
+        return cites(report)
+
+    return logged(log, check)
+
+
+def test_each_wait_calls_a_failed_check_once_more_and_then_raises_its_error(lab, tmp_path):
+    log = tmp_path / "log"
+    run = lab.start(hx.Dag.of(report_with("A [1]")), done_when=fails(str(log), times=3))
+    for calls in (2, 3):
+        with pytest.raises(ConnectionError, match="the judge is down") as raised:
+            run.wait(PATIENCE)
+        assert (raised.value.results, len(lines(log))) == ({"report": "A [1]"}, calls)
+    assert (header(run.state, {})["word"], is_success(run.state)) == ("Goal not checked", False)
+    for _ in range(2):
+        assert (asyncio.run(asyncio.wait_for(run, PATIENCE)), len(lines(log))) == ({"report": "A [1]"}, 4)
+    assert replayed(run.events()).discussion == run.state.discussion
+
+
+def test_a_check_that_has_failed_once_makes_no_repair_wait_for_a_person(team, tmp_path):
+    team.add_agent(planner("Sorry", "A [1]"))
+    run = team.start(goal=GOAL, done_when=fails(str(tmp_path / "log"), times=1))
+    assert run.wait(PATIENCE) == {"report": "A [1]"}
+    assert turns(run) == ["plan", "unmet"]
+
+
+@pytest.mark.parametrize("kind", [AssertionError, KeyError])
+def test_the_error_of_a_check_does_not_quote_a_private_result(lab, kind):
+    def check(result):
+        raise kind(result)
+
+    run = lab.start(hx.Dag.of(hx.NodeSpec("facts", facts, preview=False)), done_when=check)
+    with pytest.raises(hx.RunFailed) as raised:
+        run.wait(PATIENCE)
+    assert "900" not in f"{raised.value} {raised.value.__cause__} {run.goal_check.failure!r}"
 
 
 def test_it_may_be_async(lab):
@@ -300,7 +387,8 @@ def test_a_dry_run_is_checked_unless_it_has_skipped_the_node(team):
     run.wait(PATIENCE)
     assert run.goal_check.met
     run = team.start(dag, done_when=lambda result: result == "sent", dry_run=True)
-    wait_unchecked(run, "not checked in v1: this dry run has skipped send")
+    with pytest.warns(UserWarning, match="not checked in v1: this dry run has skipped send"):
+        run.wait(PATIENCE)
     assert turns(run) == ["plan"]
 
 

@@ -24,7 +24,7 @@ from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.case_tests.state import StoredRun
 from hexdag_lab.core.machine.evolve import replayed
 from hexdag_lab.core.machine.execution.attempts import NOTHING
-from hexdag_lab.core.proposals.goal_check import GoalCheck
+from hexdag_lab.core.proposals.goal_check import DoneWhen, GoalCheck
 from hexdag_lab.core.proposals.steer import Move
 from hexdag_lab.core.runs.agent_calls import Call
 from hexdag_lab.core.runs.case_runs import CaseRun
@@ -367,7 +367,8 @@ def messages(lab, run, proposal):
         ms.SetChecks(now, "dana", (CheckFunction("polite", "code", "digest"),)),
         ms.RecordChecks(now, CheckFunction("polite", "code", "digest"), ((0, CaseCheck(True)),)),
         ms.ReportJudgeCalls(now, CallReport()),
-        ms.RecordGoalCheck(now, GoalCheck(False, "no source", 1)),
+        ms.RecordGoalCheck(now, GoalCheck(False, "no source", 1), DoneWhen("cites", "code", "digest")),
+        ms.ReopenGoalCheck(now, "dana"),
         ms.RetryCases(now, "dana", ("T1",)),
         ms.CancelCases(now, "dana", ("T1",)),
         ms.Poll(now, "dana"),

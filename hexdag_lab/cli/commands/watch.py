@@ -81,7 +81,8 @@ def add(commands: Commands) -> None:
 
 def _status(row: RunRow) -> str:
     if row.status not in GOING_ON or row.led:
-        return with_goal(row.status, row.is_goal_unmet)
+        check = row._asdict().get("goal_check")
+        return row.status if check is None else with_goal(row.status, check["met"])
     if row.cases is not None:
         return "not led: hexdag-lab up"
     if row.status == "RUNNING" and row.open and row.done == row.nodes:  # nothing is left to compute

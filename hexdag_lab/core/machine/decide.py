@@ -217,7 +217,7 @@ def _wake(step: Step, new_versions: Sequence[ef.Publish]) -> None:
 def _may_need_goal_check(step: Step) -> bool:
     """Return whether the run's `done_when` may have to be called again, although no node has to run."""
     # A revert brings other results, and more money lets a postponed check call its model.
-    causes = (ev.VersionCommitted, ev.BudgetRaised, ev.OptionsSet, ev.RulesChanged)
+    causes = (ev.VersionCommitted, ev.BudgetRaised, ev.OptionsSet, ev.RulesChanged, ev.GoalCheckReopened)
     has_changed = any(isinstance(event, causes) for event in step.events)
     return has_changed and attempts.may_meet_goal(step.state)
 
@@ -493,6 +493,7 @@ _HANDLERS: Mapping[type, Handler] = {
     ms.TellAgent: turns.tell,
     ms.Replied: turns.replied,
     ms.RecordGoalCheck: goal_checks.record_check,
+    ms.ReopenGoalCheck: goal_checks.reopen_check,
     ms.TryOut: _try_out,
     ms.SubmitExperiment: _no_study,
     ms.ChargeExperimenter: _no_study,

@@ -51,6 +51,7 @@ from .case_tests.events import CaseTested as CaseTested
 from .case_tests.events import CaseTestEnded as CaseTestEnded
 from .case_tests.events import CaseTestStarted as CaseTestStarted
 from .discussion.events import GoalChecked as GoalChecked
+from .discussion.events import GoalCheckReopened as GoalCheckReopened
 from .discussion.events import TurnBegan as TurnBegan
 from .discussion.events import TurnEnded as TurnEnded
 from .event import Base as Base
@@ -1227,6 +1228,7 @@ AnyEvent = (
     | JournalRepaired | NoteMissed | NotesRead | CallSkipped
     | HoldFailed | HoldRenewed | ResultsHidden | RulesFileRead | RuleWritten | AnswerCheckBegan | AnswerCheckEnded
     | HoldBegan | HoldAnswered | HoldEnded | HoldsPaused | HoldsResumed | TurnBegan | TurnEnded | GoalChecked
+    | GoalCheckReopened
     | SpendingAllowed | SpendingExpected | SpendingHeld | TrialProgressed | VoterAdded | VotersAskedAgain
     | CallReferred | ChangeReferred | RequestReplaced | RulesChanged | VoteHandedOver
     | ToolPolicySet | RequestAnswered | EvaluationPlaced | CaseRated | CasesChecked | ChecksSet
@@ -1241,7 +1243,7 @@ AnyEvent = (
 UNHOOKED = (
     CaseJobChanged, CaseTestCharged, CaseTested, OutcomeRecorded, HoldFailed, HoldsPaused, HoldsResumed,
     ResultsHidden, ReadingAsked, ReadingMoved, RulesFileRead, RuleWritten, AnswerCheckBegan, AnswerCheckEnded,
-    GoalChecked, JournalRepaired, NoteMissed, NotesRead, CallSkipped,
+    GoalChecked, GoalCheckReopened, JournalRepaired, NoteMissed, NotesRead, CallSkipped,
     ShardChanged, SpendingAllowed, SpendingExpected, SpendingHeld, TrialProgressed, TurnBegan, TurnEnded,
     ActionAdopted, CasesMatched, ItemsReturned, KeysRenamed, MatchClosed, CaseRated, CasesChecked, ChecksSet,
     ActionsInherited, ActionsReleased, NodeParked, NodeUnparked, SlotAwaited, StepEnded, StepReached, StepsDropped,

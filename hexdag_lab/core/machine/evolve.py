@@ -302,7 +302,8 @@ def _budget_renewed(state: RunState, event: ev.BudgetRenewed) -> RunState:
 def _finished(state: RunState, event: ev.RunFinished) -> RunState:
     state = _cancel_trials(state, "the run rests")._replace(ending=None, holds=())
     if state.discussion.done_when is not None:
-        state = state._replace(discussion=state.discussion._replace(rested_at=event.seq))
+        discussion = state.discussion._replace(rested_at=event.seq, rested_before=state.discussion.rested_at)
+        state = state._replace(discussion=discussion)
     if event.status is not RunStatus.CANCELLED:
         return state._replace(status=event.status)
     return without_rest(state._replace(status=event.status), event.by)._replace(frontier=None, lanes=FrozenDict())

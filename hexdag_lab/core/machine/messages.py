@@ -130,6 +130,12 @@ class RecordGoalCheck(_Sent):
     """The leader has called the run's `done_when`."""
 
     check: GoalCheck
+    done_when: DoneWhen  # the function that was called; the run may have another one by now
+
+
+@record
+class ReopenGoalCheck(_Order):
+    """Call the run's `done_when` once more, if it has failed."""
 
 
 @record
@@ -1009,7 +1015,7 @@ Message = (
     | StopNode | AllowSpending | ExpectSpending | SetModels | ReserveCall | CallsReported | AskRoom | ChargeStudy
     | ResultKept | PreviewMade | LookedUp | LeaseTaken | LeaseBusy | LeaseLost
     | VoterAbsent | AnswererAbsent | HooksReturned | ChargeExperimenter | Reviewed | Called | Slept | Tick | Dispatch
-    | LoginGiven | RecordGoalCheck | SetOptions | AskAgain
+    | LoginGiven | RecordGoalCheck | ReopenGoalCheck | SetOptions | AskAgain
     | HideResults | SetRulesFile | NoteRuleWritten | CheckAnswers
     | AgentQueued | SetToolPolicy | SetQueueTerms | AddCases | RetryCases | CancelCases | Poll | ArchiveCases
 )  # fmt: skip
@@ -1021,7 +1027,7 @@ ANSWERS: tuple[Any, ...] = (VoterAbsent, AnswererAbsent, HooksReturned, Reviewed
 #: what people send: it can wait until a process leads
 DECISIONS: tuple[Any, ...] = (CastBallot, AnswerQuestion)
 COMMANDS: tuple[Any, ...] = (
-    HideResults, SetRulesFile, NoteRuleWritten, CheckAnswers,
+    HideResults, SetRulesFile, NoteRuleWritten, CheckAnswers, ReopenGoalCheck,
     ChargeExperimenter, SetModels, ReserveCall, StopNode, AllowSpending, ExpectSpending, TellAgent, RateCase, SetChecks,
     StartRun, Join, Propose, CastBallot, AnswerQuestion, TryOut, Judge, Withdraw, Pause, Resume, Finish, Want, Attach,
     Leave, MarkFiles, SubmitExperiment, EndStudy, ExperimenterAbsent, ExperimenterDone, StopExperiment,

@@ -6,6 +6,7 @@ from dataclasses import field
 
 from hexdag_lab.core.base.codec import record
 from hexdag_lab.core.base.field_types import check_nested
+from hexdag_lab.core.runs.failure import Failure
 
 RESULT = "result"  #: the parameter of `done_when` that gets the result of the only last node
 RESULTS = "results"  #: the one that gets all results by name
@@ -21,6 +22,7 @@ class DoneWhen:
     digest: str  # changes when it is edited
     parameters: tuple[str, ...] = ()
     optional: tuple[str, ...] = ()  # those with a default
+    source: str = ""  # its text without secrets, for the card that proposes it; empty if Python does not have it
 
 
 @record
@@ -39,6 +41,8 @@ class GoalCheck:
     results: str = field(default="", repr=False, kw_only=True)  # the digest of their contents
     attempts: str = field(default="", repr=False, kw_only=True)  # that of the attempts which have made them
     is_postponed: bool = field(default=False, repr=False, kw_only=True)  # its reason may pass, as a lack of money does
+    is_score: bool = field(default=False, repr=False, kw_only=True)  # it has worked, but left the verdict to the user
+    failure: Failure | None = field(default=None, repr=False, kw_only=True)  # the error that it has raised
 
     def __str__(self) -> str:
         return f"{self.verdict}: {self.reason}" if self.reason else self.verdict

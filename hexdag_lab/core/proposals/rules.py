@@ -1,6 +1,6 @@
 """The rules of a queue or a live run: who decides its changes and its calls, and which operations agents may add.
 
-A live run's goal, budget and allowed hosts are changed in the same way.
+A live run's goal, its check, the budget and the allowed hosts are changed in the same way.
 """
 
 from __future__ import annotations
@@ -14,6 +14,8 @@ from hexdag_lab.core.dag.catalog import Listed
 from hexdag_lab.core.runs.budget import Budget
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.votes.policy import Policy
+
+from .goal_check import DoneWhen
 
 
 @record
@@ -30,14 +32,16 @@ class NewRules:
     goal: str | None = None
     budget: Budget | None = None
     allow: tuple[str, ...] | None = None
+    done_when: DoneWhen | None = None
 
     @property
     def has_run_options(self) -> bool:
-        return (self.goal, self.budget, self.allow) != (None, None, None)
+        return any(option is not None for option in (self.goal, self.done_when, self.budget, self.allow))
 
     def __str__(self) -> str:
         subjects = {
             "the goal": self.goal,
+            "the check of the goal": self.done_when,
             "the budget": self.budget,
             "the allowed hosts": self.allow,
             "the catalog": self.operations,

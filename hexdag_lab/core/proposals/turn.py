@@ -94,6 +94,7 @@ class Discussion(NamedTuple):
     done_when: DoneWhen | None = None
     checks: tuple[tuple[int, GoalCheck], ...] = ()  # its answers, each after its position in the journal
     rested_at: int = 0  # the position at which a run with `done_when` last came to rest
+    rested_before: int = 0  # the same for the time before that
 
     @property
     def goal_check(self) -> GoalCheck | None:

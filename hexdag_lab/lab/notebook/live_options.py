@@ -26,7 +26,7 @@ from hexdag_lab.core.votes.policies.presets import policy_of, tool_policy_of
 from hexdag_lab.core.votes.policies.tool_vote import ToolVote
 from hexdag_lab.core.votes.policy import Policy
 from hexdag_lab.lab.connection.connection import Connection
-from hexdag_lab.lab.done_when import digest_of_check, ship_done_when
+from hexdag_lab.lab.done_when import ship_done_when
 from hexdag_lab.lab.inputs import check_start, checked_goal
 from hexdag_lab.lab.proposal import ProposalHandle, submit
 
@@ -38,6 +38,7 @@ def apply_options(connection: Connection, run_id: str, options: Mapping[str, Any
     state = connection.feed(run_id).state
     if state.awaits_options and _give_first_options(connection, run_id, options):
         return []
+    options = {**options, "done_when": ship_done_when(connection.shipping, options.get("done_when"))}
     ignored = [name for name, value in options.items() if value is not None and _differs(state, name, value)]
     remarks = []
     if "tool_policy" in ignored and (policy := tool_policy_of(options["tool_policy"])) is not None:
@@ -103,6 +104,8 @@ def _has_option(proposal: Proposal, name: str, value: Any) -> bool:
     proposed = getattr(proposal.new_rules, name)
     if name == "policy" and proposed is not None and value is not None:
         return _is_same_policy(value, proposed)
+    if name == "done_when" and proposed is not None and value is not None:
+        return bool(proposed.digest == value.digest)  # its pickle may differ between sessions
     return bool(proposed == value)
 
 
@@ -166,6 +169,7 @@ def _as_budget(value: Any) -> Budget:
 #: The options that a proposal can change, each with the function that checks its value.
 _PROPOSED: dict[str, Callable[[Any], Any]] = {
     "goal": checked_goal, "budget": _as_budget, "policy": policy_of, "allow": tuple,
+    "done_when": lambda shipped: shipped,
 }  # fmt: skip
 _REASON = "the arguments of lab.live have changed"
 
@@ -183,7 +187,7 @@ def _differs(state: RunState, name: str, value: Any) -> bool:
             return checked_goal(value) != state.discussion.goal
         case "done_when":
             stored = state.discussion.done_when
-            return stored is None or digest_of_check(value) != stored.digest
+            return stored is None or value.digest != stored.digest
         case "policy":
             given = policy_of(value)
             # A catalog with risky operations has wrapped the policy that the run was given.

@@ -6,6 +6,7 @@ import asyncio
 import logging
 import time
 from collections.abc import Callable
+from dataclasses import replace
 from functools import partial
 from typing import Any
 
@@ -16,7 +17,8 @@ from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.discussion.goal_checks import answer_for, nodes_by_parameter
 from hexdag_lab.core.machine.execution.attempts import awaits_goal_check
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.proposals.goal_check import MAX_GOAL_REASON, RESULTS, GoalCheck
+from hexdag_lab.core.proposals.goal_check import MAX_GOAL_REASON, RESULTS, DoneWhen, GoalCheck
+from hexdag_lab.core.runs.failure import Failure
 from hexdag_lab.core.runs.result_metrics import is_hidden
 from hexdag_lab.runtime.artifacts.results import Results
 from hexdag_lab.runtime.artifacts.shipping import Shipping
@@ -49,16 +51,19 @@ class GoalChecker:
         """The results may change during a check, and then need another."""
         try:
             while (state := self._states().get(run)) is not None and awaits_goal_check(state):
-                check = await on_thread(partial(self._check, state), "hexdag-goal")
-                await self._record(run, check)
+                done_when = state.discussion.done_when
+                assert done_when is not None
+                check = await on_thread(partial(self._check, state, done_when), "hexdag-goal")
+                await self._record(run, check, done_when)
         finally:
             self._busy_runs.discard(run)
 
-    async def _record(self, run: str, check: GoalCheck) -> None:
+    async def _record(self, run: str, check: GoalCheck, done_when: DoneWhen) -> None:
         """Keep sending the same answer, because another check may cost money."""
         while True:
             try:
-                if await asyncio.wrap_future(self._send(run, ms.RecordGoalCheck(time.time(), check))) is True:
+                message = ms.RecordGoalCheck(time.time(), check, done_when)
+                if await asyncio.wrap_future(self._send(run, message)) is True:
                     return
             except HexdagError as error:
                 _log.warning("run %s: the check of its goal could not be stored, retrying: %s", run, error)
@@ -66,9 +71,7 @@ class GoalChecker:
                 return
             await asyncio.sleep(RETRY_SECONDS)
 
-    def _check(self, state: RunState) -> GoalCheck:
-        done_when = state.discussion.done_when
-        assert done_when is not None
+    def _check(self, state: RunState, done_when: DoneWhen) -> GoalCheck:
         nodes = nodes_by_parameter(state)
         try:
             function = self._shipping.load_function(done_when.code)
@@ -77,13 +80,18 @@ class GoalChecker:
             reason = masked_text(f"{done_when.name} or a result cannot be loaded: {error!r}")
             return answer_for(state, None, shortened(reason, MAX_GOAL_REASON), is_postponed=True)
         context = grading_context(state, self._shipping, self._send)
-        context = context._replace(max_reason=MAX_GOAL_REASON, read_answer=goal_answers.read_goal_answer)
+        call = goal_answers.GoalCall(function)
+        context = context._replace(max_reason=MAX_GOAL_REASON, ask=call.ask)
         is_private = any(is_hidden(state.nodes[name]) for names in nodes.values() for name in names)
         answer = grading.call_test(done_when.name, partial(function, **arguments), context, is_private=is_private)
-        if answer.passed is None:
-            reason = f"{done_when.name} has no answer: {answer.why}"
-            return answer_for(state, None, reason, is_postponed=answer.is_postponed)
-        return answer_for(state, answer.passed, answer.why)
+        if answer.passed is not None:
+            return answer_for(state, answer.passed, answer.why)
+        failure = call.failure
+        if failure is not None and is_private:  # its message and attributes may quote the result
+            failure = Failure(failure.kind, "", types=failure.types)
+        reason = f"{done_when.name} has no answer: {answer.why}"
+        check = answer_for(state, None, reason, is_postponed=answer.is_postponed)
+        return replace(check, is_score=call.is_score, failure=failure)
 
     def _arguments(self, state: RunState, nodes: dict[str, list[str]]) -> dict[str, Any]:
         read = self._results.reader(state.run)

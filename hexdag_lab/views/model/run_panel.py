@@ -15,6 +15,7 @@ from hexdag_lab.core.dag.answer import REPAIR
 from hexdag_lab.core.evidence.digits import margin_of, rounded_pair
 from hexdag_lab.core.evidence.evidence import Evidence
 from hexdag_lab.core.machine.answers import standing_answer
+from hexdag_lab.core.machine.discussion.goal_checks import has_check_failed
 from hexdag_lab.core.machine.events import AnyEvent
 from hexdag_lab.core.machine.execution.holds import held_by
 from hexdag_lab.core.machine.explain.dry_runs import dry_run_note
@@ -114,6 +115,8 @@ def _goal_check(state: RunState) -> dict[str, str] | None:
     if not (text := check_line(state)):
         return None
     check = present_check(state)
+    if check is not None and has_check_failed(state):
+        return {"text": text, "tone": "bad"}
     tones = {True: "warn" if stale_in_check(state) else "ok", False: "bad", None: "warn"}
     return {"text": text, "tone": "" if check is None else tones[check.met]}
 
@@ -196,6 +199,8 @@ def _word(state: RunState, due: Sequence[Proposal | Question]) -> str:
         return "Waits for a vote"
     if state.status is RunStatus.SUCCEEDED and (check := present_check(state)) is not None and check.met is False:
         return GOAL_NOT_MET
+    if state.status is RunStatus.SUCCEEDED and has_check_failed(state):
+        return "Goal not checked"
     return "Finished" if state.finished else WORDS[state.status]
 
 

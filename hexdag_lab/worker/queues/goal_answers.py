@@ -3,15 +3,66 @@ met by them."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Set, ValuesView
+import dis
+import inspect
+from collections.abc import Callable, Iterator, Set, ValuesView
 from decimal import Decimal
+from functools import partial
+from itertools import pairwise
 from numbers import Real
 from typing import Any
 
 from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.runs.failure import Failure
 from hexdag_lab.core.runs.ratings import CaseCheck
+from hexdag_lab.worker.failures import failure_of, last_own_line, with_sources
 
 from .answers import is_bool, read_answer, split_answer
+
+
+class OnlyAScore(SchemaError):
+    """The check has worked, but has returned a number that is neither a yes nor a no."""
+
+
+class GoalCall:
+    """One call of `done_when`. It keeps the error, so that `wait()` can raise it."""
+
+    def __init__(self, function: Callable[..., Any]) -> None:
+        self._function = function
+        self.failure: Failure | None = None
+        self.is_score = False
+
+    def ask(self, call: Callable[[], Any]) -> CaseCheck:
+        try:
+            answer = call()
+            if answer is None and _only_asserts(self._function):
+                return CaseCheck(True)
+            return read_goal_answer(answer)
+        except AssertionError as error:
+            failure = failure_of(error)
+            # A bare `assert` has no message, but its line tells a planner what is missing.
+            return CaseCheck(False, failure.message or last_own_line(with_sources(failure.trace)))
+        except OnlyAScore as error:
+            self.is_score = True
+            return CaseCheck(None, str(error))
+        except Exception as error:  # the user's code
+            self.failure = failure_of(error)
+            raise
+
+
+def _only_asserts(function: Callable[..., Any]) -> bool:
+    """Whether a check is written like a test of pytest, which asserts and returns nothing.
+
+    The None of any other check is a forgotten `return`, and must not meet the goal."""
+    while isinstance(function, partial):
+        function = function.func
+    function = inspect.unwrap(function)
+    if not inspect.isroutine(function):
+        return False
+    steps = list(dis.get_instructions(function))
+    has_assert = any(step.argval in (AssertionError, "AssertionError") for step in steps)
+    returned = (before for before, step in pairwise(steps) if step.opname == "RETURN_VALUE")
+    return has_assert and all(value.argrepr == "None" for value in returned)
 
 
 def read_goal_answer(answer: Any) -> CaseCheck:
@@ -25,7 +76,7 @@ def read_goal_answer(answer: Any) -> CaseCheck:
     if isinstance(verdict, Iterator):
         raise SchemaError("it has returned an iterator, which is no truth value; let it return all(…) or any(…)")
     if _is_score(verdict):
-        raise SchemaError("it has returned a score; let it compare that with a threshold, as in `score >= 0.8`")
+        raise OnlyAScore("it has returned a score; let it compare that with a threshold, as in `score >= 0.8`")
     if not _is_list(verdict):
         return read_answer(answer)
     check = _read_all(list(verdict))

@@ -37,6 +37,10 @@ TEST_SECONDS, JUDGE_SECONDS = 10.0, 120.0
 MAX_REASON = 200  #: characters
 
 
+def _ask_test(test: Callable[[], Any]) -> CaseCheck:
+    return read_answer(test())
+
+
 class GradingContext(NamedTuple):
     """What tests need from their process. `link` is told of their model calls, which have no place, and of no step."""
 
@@ -46,7 +50,7 @@ class GradingContext(NamedTuple):
     allow: tuple[str, ...] = ()
     fence: int = 1  # in the test of a proposal, that of its job, which selects the stricter guard
     max_reason: int = MAX_REASON
-    read_answer: Callable[[Any], CaseCheck] = read_answer
+    ask: Callable[[Callable[[], Any]], CaseCheck] = _ask_test  # calls a test, and reads its answer
 
 
 def grade(
@@ -161,7 +165,7 @@ class _TestThread(threading.Thread):
         self.check = replace(check, why=encodable(shortened(why, self._grading.max_reason)))
 
     def _answer(self, running: RunningCall) -> CaseCheck:
-        return self._grading.read_answer(running.result(self._test()))
+        return self._grading.ask(lambda: running.result(self._test()))
 
     def _report(self, report: CallReport) -> Grants | None:
         grants: Grants | None = Grants()

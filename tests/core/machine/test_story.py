@@ -268,6 +268,7 @@ SENTENCES = [
         "p1 approved: 1.00 of 0.66; it waits for clean",
     ),
     (ev.ProposalJudged(1, 0.0, "p1", Judgement(False, "ida", "it was slow")), "p1: ida calls it bad: it was slow"),
+    (ev.GoalCheckReopened(1, 0.0, "ida"), "ida has the goal checked once more"),
     (ev.VoterAdded(1, 0.0, "p1", Seat("ida")), "ida joins the vote on p1"),
     (ev.VotersAskedAgain(1, 0.0, "p1", ("critic",), "ida"), "ida asks critic again to review p1"),
     (ev.ChangeReferred(1, 0.0, "p1", "it breaks 1 case"), "p1 goes to a person: it breaks 1 case"),

@@ -1,4 +1,4 @@
-"""`lab.live` proposes a goal, budget, policy or `allow=` that has changed, and the present policy decides."""
+"""`lab.live` proposes a goal, check, budget, policy or `allow=` that has changed, and the present policy decides."""
 
 import pytest
 
@@ -38,6 +38,55 @@ def test_a_new_goal_goes_to_the_planner_once(notebook, live):
         assert (run.goal, run.wait(20)["report"].startswith(goal)) == (goal, True)
     assert [turn.occasion for turn in run.state.discussion.turns] == ["plan", "message"]
     assert audit(STORE, "r").findings == ()
+
+
+REPORT = """
+from functools import partial
+
+@hx.node
+def report():
+    return "900 euros"
+
+WORD = "euros"
+def names(result, *, word):
+    return word in result
+"""
+
+
+@pytest.mark.parametrize(
+    ("before", "edit", "after"),
+    [
+        ("done_when=lambda result: 'euros' in result", "", "done_when=lambda result: 'http' in result"),
+        ("done_when=lambda result: WORD in result", "WORD = 'http'", "done_when=lambda result: WORD in result"),
+        ("done_when=partial(names, word='euros')", "", "done_when=partial(names, word='http')"),
+        ("", "", "done_when=lambda result: 'http' in result"),
+    ],
+    ids=["its code", "a constant", "an argument", "the first"],
+)
+def test_another_check_is_proposed_once_and_sees_the_results_that_are_there(notebook, live, before, edit, after):
+    notebook.cell(REPORT)
+    for _ in range(2):
+        assert live(before).wait(20) == {"report": "900 euros"}
+    notebook.cell(edit)
+    for _ in range(2):
+        run = live(after)
+        with pytest.raises(hx.GoalNotMet):
+            run.wait(20)
+    assert sum(proposal.new_rules is not None for proposal in run.state.proposals.values()) == 1
+    assert (run.nodes["report"].attempt, audit(STORE, "r").findings) == (1, ())
+
+
+def test_the_card_of_another_check_has_its_code_and_a_no_keeps_the_old_one(live):
+    live("policy='pair', done_when=lambda results: len(results) == 0")
+    with pytest.warns(UserWarning, match="keeps its earlier done_when= for now"):
+        run = live("done_when=lambda results: 'report' in results")
+    (proposal,) = run.inbox()
+    assert "'report' in results" in proposal.to_markdown()
+    proposal.vote("marie", "reject")
+    with pytest.warns(UserWarning, match="done_when= is not in force"):
+        live("done_when=lambda results: 'report' in results")
+    run.wait(20)
+    assert run.goal_check.met is True
 
 
 @pytest.mark.parametrize("budget", ["{}", "hx.Budget(cost={}, per='day')"])

@@ -186,7 +186,7 @@ class AssistantView:
 
     def _visible_check(self, check: GoalCheck) -> GoalCheck:
         """Its reason may quote a hidden result."""
-        return replace(check, reason="") if self.hidden else check
+        return replace(check, reason="", failure=None) if self.hidden else check
 
     def _asking(self, record: Any) -> Any:
         return replace(record, ask=replace(record.ask, text=self.question(record.node, record.ask.text)))

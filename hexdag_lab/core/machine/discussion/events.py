@@ -48,3 +48,10 @@ class GoalChecked(Event):
     """`done_when` has said whether the results meet the goal."""
 
     check: GoalCheck
+
+
+@record
+class GoalCheckReopened(Event):
+    """`done_when` has failed, and is called once more for a member who waits for the run."""
+
+    by: str

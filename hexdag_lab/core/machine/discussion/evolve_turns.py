@@ -9,7 +9,7 @@ from hexdag_lab.core.machine.case_tests import review as case_review
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.turn import AgentFailure, AgentTurn
 
-from .events import GoalChecked, TurnBegan, TurnEnded
+from .events import GoalChecked, GoalCheckReopened, TurnBegan, TurnEnded
 
 
 def _began(state: RunState, e: TurnBegan) -> RunState:
@@ -50,6 +50,13 @@ def _goal_checked(state: RunState, e: GoalChecked) -> RunState:
     return state._replace(discussion=state.discussion._replace(checks=checks))
 
 
+def _goal_check_reopened(state: RunState, e: GoalCheckReopened) -> RunState:
+    discussion = state.discussion
+    checks = tuple((seq, check) for seq, check in discussion.checks if check.met is not None)
+    # A rest without a verdict does not count, or a flaky check would make each later repair wait for a person.
+    return state._replace(discussion=discussion._replace(checks=checks, rested_at=discussion.rested_before))
+
+
 def with_failure(state: RunState, agent: str, failure: AgentFailure) -> RunState:
     failures = state.discussion.failures.updated({agent: failure})
     return state._replace(discussion=state.discussion._replace(failures=failures))
@@ -67,4 +74,5 @@ TURNS: dict[type, Callable[[RunState, Any], RunState]] = {
     TurnBegan: _began,
     TurnEnded: _ended,
     GoalChecked: _goal_checked,
+    GoalCheckReopened: _goal_check_reopened,
 }

@@ -157,6 +157,25 @@ def _answers_for_goal(state: RunState) -> bool:
 
 def record_check(step: Step, m: ms.RecordGoalCheck) -> None:
     is_wanted = step.state.discussion.done_when is not None and not step.state.resting
-    if is_wanted:
+    if is_wanted and m.done_when == step.state.discussion.done_when:
         step.emit(ev.GoalChecked, check=m.check)
     step.reply(is_wanted)
+
+
+def has_check_failed(state: RunState) -> bool:
+    """Whether `done_when` was called on the present results, and has raised, hung, or returned nothing usable."""
+    check = state.discussion.goal_check
+    if check is None or check.met is not None or check.is_score:
+        return False
+    is_present = check.version == state.version and not state.left
+    return is_present and _answer_without_call(state) is None
+
+
+def can_reopen_check(state: RunState) -> bool:
+    return state.status is RunStatus.SUCCEEDED and not state.finished and has_check_failed(state)
+
+
+def reopen_check(step: Step, m: ms.ReopenGoalCheck) -> None:
+    if can_reopen_check(step.state):
+        step.emit(ev.GoalCheckReopened, by=m.by)
+    step.reply(True)

@@ -30,12 +30,15 @@ def marked(text: str, is_dry_run: object) -> str:
 
 def status_text(state: RunState) -> str:
     check = state.discussion.goal_check
-    return marked(with_goal(state.status.value, check is not None and check.met is False), state.dry_run)
+    is_met = True if check is None else check.met
+    return marked(with_goal(state.status.value, is_met), state.dry_run)
 
 
-def with_goal(status: str, is_unmet: bool) -> str:
+def with_goal(status: str, is_met: bool | None) -> str:
     """A run that has not met its goal has still succeeded, and that word alone would mislead."""
-    return f"{status}, goal not met" if is_unmet and status == RunStatus.SUCCEEDED else status
+    if is_met or status != RunStatus.SUCCEEDED:
+        return status
+    return f"{status}, goal not checked" if is_met is None else f"{status}, goal not met"
 
 
 def dry_run_note(state: RunState, node: str = "") -> str:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.base.wording import first_few, shortened
-from hexdag_lab.core.machine.discussion.goal_checks import nodes_by_parameter
+from hexdag_lab.core.machine.discussion.goal_checks import has_check_failed, nodes_by_parameter
 from hexdag_lab.core.machine.discussion.turns import planners
 from hexdag_lab.core.machine.execution.attempts import awaits_goal_check
 from hexdag_lab.core.machine.state import RunState
@@ -63,7 +63,7 @@ def has_missed_goal(state: RunState) -> bool:
 
 
 def is_success(state: RunState) -> bool:
-    return state.status is RunStatus.SUCCEEDED and not has_missed_goal(state)
+    return state.status is RunStatus.SUCCEEDED and not has_missed_goal(state) and not has_check_failed(state)
 
 
 def unmet_goal(state: RunState) -> list[str]:
@@ -78,7 +78,7 @@ def unmet_goal(state: RunState) -> list[str]:
         text = "; ".join([text, *_failed_repairs(state)])
         return [f"{text}. To go on, change the graph, or tell {names[0]} what to do"]
     if check.is_postponed:
-        return [f"{text}. It is checked again after a change or run.raise_budget(…), and in run.fork()"]
+        return [f"{text}. It is checked again by the next wait(), and after run.raise_budget(…)"]
     return [text]
 
 

@@ -89,6 +89,11 @@ def _spell(policy: Policy) -> str:
 def _describe_options(state: RunState, new: NewRules) -> Iterator[str]:
     if new.goal is not None:
         yield f"The goal becomes: {masked_words(new.goal)}"
+    if new.done_when is not None and new.done_when.source:
+        yield f"From now on, {new.done_when.name}() checks the goal:"
+        yield from new.done_when.source.splitlines()
+    elif new.done_when is not None:
+        yield f"From now on, {new.done_when.name}() checks the goal. This card cannot show its code."
     if new.budget is not None:
         limits = run_options.with_raises(state, new.budget)
         text = "The budget is lifted" if limits.empty else f"The budget becomes {describe_amount(state, limits)}"

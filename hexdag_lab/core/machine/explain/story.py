@@ -161,7 +161,7 @@ def _concerns(event: ev.AnyEvent, node: str) -> bool:
             return node in event.why
         case ev.RunAttached() | ev.RunPaused() | ev.RunResumed() | ev.RunEnding():
             return True
-        case ev.RunFinished() | ev.RunWoken() | ev.RunClosed() | ev.GoalChecked():
+        case ev.RunFinished() | ev.RunWoken() | ev.RunClosed() | ev.GoalChecked() | ev.GoalCheckReopened():
             return True
         case ev.CaseEnded():
             return event.stage == node
@@ -185,6 +185,8 @@ def _about_run(event: ev.AnyEvent, node: str | None) -> str:  # noqa: C901
             return f"the run ended: {event.status}" + (f", by {event.by}" if event.by else "")
         case ev.GoalChecked():
             return f"the goal is {describe_check(event.check)}"
+        case ev.GoalCheckReopened():
+            return f"{event.by} has the goal checked once more"
         case ev.RunEnding():
             return f"{event.by} ends the run: it is {event.status} once it has cleaned up"
         case ev.StudyOpened():

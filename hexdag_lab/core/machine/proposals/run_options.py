@@ -1,4 +1,4 @@
-"""Another goal, budget, policy or `allow=` for a run that exists already, as `lab.live` proposes them."""
+"""Another goal, `done_when=`, budget, policy or `allow=` for a run that exists already, as `lab.live` proposes them."""
 
 from __future__ import annotations
 
@@ -50,9 +50,11 @@ def added_money(state: RunState, new: NewRules) -> Fraction:
 
 
 def with_options(state: RunState, new: NewRules, at: float) -> RunState:
-    """Return the state with the goal, the budget and the hosts of an applied proposal."""
+    """Return the state with the goal, its check, the budget and the hosts of an applied proposal."""
     if new.goal is not None:
         state = state._replace(discussion=state.discussion._replace(goal=new.goal))
+    if new.done_when is not None:  # what the earlier function has said no longer counts
+        state = state._replace(discussion=state.discussion._replace(done_when=new.done_when, checks=()))
     if new.allow is not None:
         state = state._replace(dry_run=DryRun(new.allow))
     if new.budget is not None:
