@@ -1,4 +1,4 @@
-"""MCP's `isError` does not say that nothing was done, so `retries=` asks before it repeats such a call."""
+"""MCP's `isError` does not say that nothing was done, so a person is asked before such a call is repeated."""
 
 import subprocess
 import sys
@@ -11,7 +11,6 @@ from hexdag_lab.testing.endpoint import ScriptedEndpoint, ToolCall
 from tests.tools.desk import ME, PATIENCE, error_of, lines, note, request, result, start
 
 BANK = str(Path(__file__).with_name("mcp_bank.py"))
-WARNING = "is called again with the same arguments"
 
 
 def send(book, failures=1, text=""):
@@ -102,7 +101,7 @@ def test_a_tool_around_a_flagged_call_costs_one_question(lab, book):
 
 
 @pytest.mark.parametrize(
-    ("calls", "warns"),
+    ("calls", "asks"),
     [
         (lambda book: [refund(book), refund(book)], True),
         (lambda book: [settle(book), settle(book)], True),
@@ -112,10 +111,20 @@ def test_a_tool_around_a_flagged_call_costs_one_question(lab, book):
     ],
     ids=["equal", "inside a tool", "other arguments", "no error", "idempotent"],
 )
-def test_a_loop_repeats_unasked_with_a_warning_if_the_call_is_equal(lab, book, calls, warns):
+def test_a_loop_waits_for_a_person_if_its_call_is_equal(lab, book, calls, asks):
     run = start(lab, hx.NodeSpec("work", calls), book=book)
-    assert (run.wait_for_inbox(PATIENCE), len(lines(book))) == ([], 2)
-    assert (WARNING in repr(run.log("work"))) == warns
+    assert (len(run.wait_for_inbox(PATIENCE)), len(lines(book))) == (asks, 2 - asks)
+
+
+@pytest.mark.parametrize(("answer", "sent"), [("it was done", 1), ("run it again", 2), ("it failed", 1)])
+def test_one_answer_settles_the_repeat_of_a_loop_also_after_a_restart(restartable, book, answer, sent):
+    run = start(restartable.lab, hx.NodeSpec("work", lambda book: [refund(book), refund(book)]), book=book)
+    assert request(restartable.lab).text.startswith("Was refund(")
+    run = restartable.restart(run)
+    request(restartable.lab).answer(ME, answer)
+    assert run.wait_for_inbox(PATIENCE) == []
+    result(run)
+    assert len(lines(book)) == sent
 
 
 # -- the real SDK

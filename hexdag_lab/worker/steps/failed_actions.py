@@ -93,15 +93,6 @@ def with_refusal(outcome: StepOutcome, ending: ToolEnding, inside: StepScope) ->
     return replace(outcome, wrote_nothing=True, is_declined=HTTPStatus.PAYMENT_REQUIRED in statuses)
 
 
-def warn_of_flagged_repeat(scope: StepScope, name: str, digest: str) -> None:
-    """Warns if a model or a loop sends a call again that an MCP server has flagged in this pass."""
-    if digest in scope.root.flagged_calls:
-        scope.attempt.warn_once(
-            f"{name} is called again with the same arguments after its MCP server has reported an error, although "
-            "the first call may have acted. Check for a duplicate, or pass idempotent=True if a repeat is harmless"
-        )
-
-
 def _is_accepted(write: Outgoing) -> bool:
     return 200 <= write.status <= 303
 

@@ -35,7 +35,7 @@ from .bound_call import SELF, BoundCall
 from .call_order import CallNotRun, turn_in
 from .case_globals import read_case_globals
 from .corrections import UnfitCorrection, corrected_result, corrected_values, editable_schemas
-from .failed_actions import after_repeat, warn_of_flagged_repeat, with_doubt, with_refusal
+from .failed_actions import after_repeat, with_doubt, with_refusal
 from .injected import InjectedData, answer_present_call, read_injected
 from .outcomes import MAX_ERROR, ToolEnding, ending_of, error_line, outcome_of
 from .scope import StepScope
@@ -155,7 +155,6 @@ class Invocation:
                 continue
             if grant.kind == "run":
                 runs += 1
-                warn_of_flagged_repeat(self._scope, self._name, self._identity.digest)
                 ending, outcome = await self._run_once(calls, handle, grant, is_first_run=runs == 1)
                 self._note_outcome(outcome)
                 if outcome.state != "unknown":
