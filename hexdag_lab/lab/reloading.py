@@ -34,6 +34,7 @@ def reload_change(connection: Connection, state: RunState, fn: NodeLike, *, reru
         reload = _of_operation(connection, name, state.operations[name].key, old, fn)
         reloads[reload.old_key, name] = reload
         change = _with_nodes_of(state, change, reload, rerun=rerun)
+    change = change.with_intent(spares_effects=True)
     renewed_keys = {key for key, _ in reloads}
     for old, new in _samples(state, change, fn):
         if (key := key_of(old)) not in renewed_keys:

@@ -32,6 +32,7 @@ class Intent:
         interrupts_targets: Whether that also holds for a node that runs for the first time.
         is_revert: Whether it goes back to an earlier version. A merge with another change would not be that version.
         reruns_below: Whether the nodes below those that it reruns, or gives a result, run again too.
+        spares_effects: Whether the finished nodes with `effects=True` below those that it reruns keep their results.
         choice: The decision on an assumption that it carries out. It then also reaches answers that come meanwhile.
     """
 
@@ -42,6 +43,7 @@ class Intent:
     is_revert: bool = False
     reruns_below: bool = False
     choice: OptionChoice | None = field(default=None, kw_only=True)
+    spares_effects: bool = field(default=False, kw_only=True)
 
 
 NO_INTENT = Intent()

@@ -261,7 +261,10 @@ class _Planner:
         """
         # A node that gets its result from the change does not run, whatever happens above it.
         nodes_with_set_result = {name for name, result in self.changeset.results.items() if result is not None}
-        outdated_nodes = _outdated_nodes(self.new, self.reopened, self.record_of, nodes_with_set_result)
+        kept_nodes = set(nodes_with_set_result)
+        if self.changeset.intent.spares_effects:
+            kept_nodes.update(name for name, spec in self.new.nodes.items() if _stays(spec, self.record_of(name)))
+        outdated_nodes = _outdated_nodes(self.new, self.reopened, self.record_of, kept_nodes)
         self._start_again(outdated_nodes)
         self.reopened |= outdated_nodes
         starting_nodes = self.start | self.restart | self.rerun
@@ -461,14 +464,14 @@ def _is_settled(record: NodeRecord | None) -> bool:
     return record is not None and record.state in SETTLED
 
 
-def _outdated_nodes(new: Dag, reopened: set[str], record_of: RecordOf, nodes_with_set_result: set[str]) -> set[str]:
+def _outdated_nodes(new: Dag, reopened: set[str], record_of: RecordOf, kept_nodes: set[str]) -> set[str]:
     """Return the started nodes below the reopened ones, since their inputs are no longer valid.
 
-    A result that a person or the change itself has set stays, and so does whatever depends on that result alone.
+    The results of `kept_nodes` stay, as do those that a person has set, and whatever depends on these alone.
     """
     roots = [name for name in reopened if name in new]
     dependents = new.below(*roots) - reopened
-    fixed_nodes = {name for name in dependents if name in nodes_with_set_result or is_set_by_hand(record_of(name))}
+    fixed_nodes = {name for name in dependents if name in kept_nodes or is_set_by_hand(record_of(name))}
     if fixed_nodes:
         dependents = new.below(*roots, without=fixed_nodes) - reopened
     return {name for name in dependents if _has_started(record_of(name))}

@@ -20,6 +20,7 @@ from hexdag_lab.core.machine.execution.pruning import is_pruned, needs_pruned, t
 from hexdag_lab.core.machine.state import RunState, Version
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.runs.inputs import differing, readers
+from hexdag_lab.core.runs.plan import followers_of
 from hexdag_lab.core.runs.run import NodeRecord, NodeState, Outcome, is_set_by_hand
 from hexdag_lab.core.runs.value import ValueRef
 
@@ -65,9 +66,10 @@ def rerun_from_scratch(
 
 def run_again(state: RunState, names: Iterable[str], finished: bool) -> Changeset:
     """The change by which those nodes run again that have failed; with `finished`, those with a result as well, and all
-    that depends on them. It may be empty."""
+    that depends on them, except for finished nodes with `effects=True`. It may be empty."""
     again = {name for name in names if state.nodes[name].state in (_HAS_RUN if finished else _TO_RETRY)}
-    return rerun(state, again | _resting_on(state, again))
+    followers = followers_of(state.dag, again, state.nodes.get)
+    return rerun(state, again | (_resting_on(state, again) & followers))
 
 
 def reruns_due_to_edits(state: RunState, change: Changeset) -> tuple[str, ...]:
