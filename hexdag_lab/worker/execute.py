@@ -249,6 +249,8 @@ class _Attempt:
                 arguments = sample_of(loaded, task, arguments)
             if loaded.has_safe_points:
                 self._safe_points.reach(None)  # the start is the first safe point
+            elif task.effects and task.is_in_run and task.each is None:  # a map asks before each item
+                self._safe_points.wait_for_recorded_start()
 
             # 3. Call the node: once, or for each item of a map.
             scope = _node_scope(task, send, services, loaded, classes, self._upstream, self._calls)

@@ -17,7 +17,7 @@ from typing import Any, Protocol
 
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.machine.messages import Checkpointed
-from hexdag_lab.core.runs.attempt import AttemptId, Task
+from hexdag_lab.core.runs.attempt import BEFORE_EFFECTS, AttemptId, Task
 from hexdag_lab.core.runs.model_calls import Grants
 from hexdag_lab.core.runs.run import Bookmark
 from hexdag_lab.core.runs.steps import Wake
@@ -94,7 +94,14 @@ class SafePoints:
         """Save a state at the next safe point and wait for the answer; None: no new state. Raises `AttemptMoved` and
         `HexdagError`."""
         self.saved = saved or self.saved
-        task, number = self._task, self.take_number()
+        self._wait_at(self.take_number(), saved, bookmark)
+
+    def wait_for_recorded_start(self) -> None:
+        """Wait until the journal has this attempt's start. After a crash, the lab then knows that it may have acted."""
+        self._wait_at(BEFORE_EFFECTS, None, None)
+
+    def _wait_at(self, number: int, saved: ValueRef | None, bookmark: Bookmark | None) -> None:
+        task = self._task
 
         def say() -> None:
             self._say(Checkpointed(time.time(), task.node, task.fence, number, saved, self._worker, bookmark))

@@ -265,7 +265,7 @@ def test_an_approval_can_come_after_a_restart(restartable, book, model):
 
 
 def test_code_with_a_checkpointer_of_its_own_does_not_get_the_first_yes(restartable, book, model):
-    @hx.node(effects=True)
+    @hx.node(effects=True, retries=1)
     def work(book, url):
         for amount in [40, 900][len(lines(book)) :]:
             chat(url, f"refund {amount}")

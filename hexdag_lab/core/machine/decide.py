@@ -323,7 +323,9 @@ def _attach(step: Step, m: ms.Attach) -> None:
     gone, again = tuple(n for n in lost_results.only_in_pool(step.state) if n not in known), tuple[str, ...]()
     if not step.state.resting:
         again = lost_results.needed(step.state, (*known, *gone))
+        before = step.state
         step.emit(ev.RunAttached, by=m.by, again=again, absent=m.absent)
+        attempt_failures.fail_cut_off_nodes(step, before)
         step.effects += recover(step.state)
     unused = tuple((name, step.state.nodes[name].fence) for name in gone if name not in again)
     unused += tuple(item[:2] for item in step.state.unstored)

@@ -24,6 +24,8 @@ from .value import ValueRef
 AttemptId = tuple[str, str, int]
 """Identifies an attempt: run, node and fence."""
 
+BEFORE_EFFECTS = -1  #: in place of the number of a safe point: a node with `effects=True` is about to be called
+
 
 class Input(NamedTuple):
     """One input of a node. `param` is "*" for an item of the collector, and None if `up` only sets the order.

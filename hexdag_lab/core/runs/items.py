@@ -243,6 +243,11 @@ class ItemRecord(NamedTuple):
         return Items(self.total, self.done, {item.key: item.error for item in self.failed})
 
     @property
+    def under_way(self) -> int:
+        """How many items were allowed to start, and have not reported their end."""
+        return (self.total or 0) - self.done - len(self.failed) - self.unstarted
+
+    @property
     def summary(self) -> str:
         """The progress in words: "42 of 50, 2 failed"."""
         summary = _summary(self.total, self.done, len(self.failed))

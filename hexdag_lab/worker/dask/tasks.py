@@ -134,7 +134,7 @@ def _seated_attempt(
         return NOTHING
     try:
         if task.effects and reporter.has_begun(task.run, f"{task.node}#{task.fence}"):
-            why = "its worker died while it ran, and a node with side effects is not repeated automatically"
+            why = "its worker died while it ran"
             say(Lost(time.time(), task.node, task.fence, why))
             return NOTHING
         wanted = [wanted for wanted in task.inputs if wanted.from_pool]

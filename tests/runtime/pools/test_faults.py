@@ -149,18 +149,19 @@ def committed_once(run: hx.Run, witness: Witness) -> None:
 
 
 @pytest.mark.slow
-def test_a_node_with_effects_is_not_run_again_by_dask_but_by_the_lab_with_a_reason(
+def test_a_node_with_effects_fails_with_its_worker_and_runs_again_only_when_it_is_retried(
     dask_lab: hx.Lab, witness: Witness, gate: Path, node: Any
 ) -> None:
     run = dask_lab.start(hx.Dag.of(node("pays", held, effects=True), node("after", works, "pays")))
     until(lambda: run.nodes["pays"].state == "RUNNING" and witness.rows())
     os.kill(witness.pid("pays"), signal.SIGKILL)
-    until(lambda: witness.executions["pays"] == 2)
+    with pytest.raises(hx.RunFailed, match=r"was cut off \(its worker died while it ran\), so it may have acted"):
+        run.wait(PATIENCE)
+    assert witness.executions == {"pays": 1}
     open_gate(gate)
+    run.retry("pays").wait(PATIENCE)
     run.wait(PATIENCE)
     assert [(e.fence, e.repeat) for e in kinds(run, "NodeStarted", "pays")] == [(1, 0), (2, 0)], "two submissions"
-    (retrying,) = kinds(run, "NodeRetrying", "pays")
-    assert retrying.why == "its worker died while it ran, and a node with side effects is not repeated automatically"
     assert witness.executions == {"pays": 2, "after": 1}
     committed_once(run, witness)
 

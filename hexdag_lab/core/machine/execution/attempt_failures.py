@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 
+from hexdag_lab.core.base.wording import counted
 from hexdag_lab.core.dag.structure.levels import reached
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
@@ -71,11 +72,49 @@ def failed(step: Step, m: ms.Failed, rec: NodeRecord) -> None:
 @of_current_attempt
 def lost(step: Step, m: ms.Lost, rec: NodeRecord) -> None:
     step.take_back_below(m.node, f"upstream {m.node} runs again")
+    if could_act_twice(step.state, m.node):
+        step.recall([m.node])  # a map may still run on other workers
+        return _give_up(step, m.node, _cut_off_failure(step.state, m.node, m.why), 0.0)
     if rec.lost >= MOST_LOST:
         failure = Failure("AttemptLost", f"{m.why}; gave up after {rec.lost + 1} lost attempts")
         return _give_up(step, m.node, failure, 0.0)
     step.emit(ev.NodeRetrying, node=m.node, version=step.state.version, why=m.why)
     return None
+
+
+def could_act_twice(state: RunState, node: str) -> bool:
+    """Whether a node's present attempt may have had effects that a new attempt would repeat unasked.
+
+    With `retries=`, its author allows a repeat. Safe points and marked actions say where it goes on."""
+    rec = state.nodes[node]
+    spec = state.dag.nodes[node]
+    if not (spec.effects and rec.is_under_way) or spec.retries:
+        return False
+    if state.queue is not None or state.dry_run is not None:
+        return False
+    if any(entry.node == node and entry.intent.kind == "action" for entry in state.steps.entries.values()):
+        return False
+    if spec.each is not None:  # until its first report, it is not movable, and has the counts of an earlier attempt
+        return rec.movable and rec.items.under_way > 0
+    return not rec.movable and rec.saved is None
+
+
+def fail_cut_off_nodes(step: Step, before: RunState) -> None:
+    """After a change of the leader, fail the nodes that could act twice. `before` is what the old leader has left."""
+    for node in sorted(before.nodes):
+        if could_act_twice(before, node) and step.state.nodes[node].state not in SETTLED:
+            _give_up(step, node, _cut_off_failure(before, node, "the lab stopped while it ran"), 0.0)
+
+
+def _cut_off_failure(state: RunState, node: str, why: str) -> Failure:
+    if state.dag.nodes[node].each is None:
+        doubt = "it may have acted"
+        ways = f"run.retry({node!r}) runs it again, and run.set_result({node!r}, value) goes on without that"
+    else:
+        doubt = f"{counted(state.nodes[node].items.under_way, 'unfinished item')} may have acted"
+        ways = f"run.retry({node!r}) runs all items that have not finished"
+    problem = f"{node} has effects=True and was cut off ({why}), so {doubt}"
+    return Failure("AttemptLost", f"{problem}. Check that. Then {ways}. If a repeat is harmless, give it retries=1")
 
 
 def ended_again(step: Step, m: ms.Succeeded | ms.Failed | ms.Skipped | ms.Suspended | ms.Lost) -> None:

@@ -53,7 +53,7 @@ from hexdag_lab.core.runs.shards import SHARD_FENCES, ShardRole
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.votes.agent import EXECUTOR
 
-from .attempt_failures import FAULTS, lost, of_current_attempt, premature
+from .attempt_failures import FAULTS, could_act_twice, lost, of_current_attempt, premature
 from .concurrency import MAIN, CandidateQueue, Taken, is_serial, lane_of
 from .evolve_execution import with_preview
 from .holds import HeldNodes, holders, may_hold_below
@@ -558,8 +558,8 @@ def started(step: Step, message: ms.Started) -> None:
             return None  # a duplicate or late report
         worker_gone = f"its worker {record.worker} is gone"
         # A movable attempt saves checkpoints, but Dask would repeat it from its start. So it counts as lost, and the
-        # next submission continues from the latest checkpoint.
-        if record.movable:
+        # next submission continues from the latest checkpoint. A node with effects may not be repeated at all.
+        if record.movable or could_act_twice(step.state, message.node):
             return lost(step, ms.Lost(message.at, message.node, message.fence, worker_gone))
         why = why or f"{worker_gone}; the pool ran it again"
     has_effects = step.state.dag.entries[message.node].spec.effects

@@ -19,11 +19,13 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.proposals.proposal import Check, Proposal
 from hexdag_lab.core.proposals.steer import End, Move
+from hexdag_lab.core.runs.attempt import BEFORE_EFFECTS
 from hexdag_lab.core.runs.budget import Budget
 from hexdag_lab.core.runs.failure import Failure
 from hexdag_lab.core.runs.run import SETTLED, NodeRecord, NodeState, RunStatus
 
 from .attempt_failures import lost
+from .attempts import started
 from .cleanup import to_clean_up
 
 
@@ -118,6 +120,8 @@ def unbegun(step: Step, m: ms.Unbegun) -> None:
 def checkpointed(step: Step, m: ms.Checkpointed) -> None:
     """Journals an attempt's state at a safe point, and lets it continue unless its node has to move."""
     rec = step.current(m)
+    if m.number == BEFORE_EFFECTS:
+        return _confirm_start(step, m, rec)
     if rec is None:
         again = is_made_again(step, m)
         return step.act(ef.Answer(m.worker, m.node, m.fence, m.number, again))
@@ -130,6 +134,13 @@ def checkpointed(step: Step, m: ms.Checkpointed) -> None:
     if moving is not None:
         move_now(step, m.node, moving.to, f"at its safe point {m.number}")
     return step.act(ef.Answer(m.worker, m.node, m.fence, m.number, moving is None))
+
+
+def _confirm_start(step: Step, m: ms.Checkpointed, rec: NodeRecord | None) -> None:
+    """Let a node with effects begin. Like any answer, this one is sent after the journal has the node's start."""
+    if rec is not None and not rec.is_under_way:  # the report of its start is late or lost
+        started(step, ms.Started(m.at, m.node, m.fence, m.worker))
+    step.act(ef.Answer(m.worker, m.node, m.fence, m.number, rec is not None))
 
 
 def is_made_again(step: Step, m: ms.Checkpointed | ms.CallsReported) -> bool:

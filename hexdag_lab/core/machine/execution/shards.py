@@ -126,6 +126,8 @@ def _goes_on_after(step: Step, m: _End, spread: ShardTable) -> bool:
         change = "lost" if has_items and m.failure.kind == "MemoryError" else "unfit"
         why = str(m.failure)
     elif isinstance(m, ms.Lost | ms.Unbegun) and has_items:
+        if attempt_failures.could_act_twice(step.state, m.node):  # so no other shard may take its items over
+            return False
         change = "lost"
     _end(step, m.node, m.fence, change, why)
     is_last = spread.shards.keys() <= {worker}
