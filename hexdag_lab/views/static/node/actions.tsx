@@ -49,6 +49,13 @@ export function Actions({ node: data, acts }: { node: NodeData; acts: Acts }) {
   const [edits, setEdits] = useState<Record<string, string>>({});
   const { node, state, map, needed_by: others } = data;
   const params = { ...data.params, ...edits };
+  /** What was typed for one action must not come back in the next, when the node may have other values. */
+  const showForm = (name: Form) => {
+    setForm(name);
+    setEdits({});
+    setValue("");
+    setReason("");
+  };
   const hasParams = Object.keys(data.params).length > 0;
   const hasStopped = state === "FAILED" || state === "CANCELLED";
   const isDone = state === "SUCCEEDED";
@@ -56,12 +63,12 @@ export function Actions({ node: data, acts }: { node: NodeData; acts: Acts }) {
     event?.preventDefault();
     const isDoubleClick = event instanceof MouseEvent && event.detail > 1;
     if (busy || isDoubleClick) return;
-    if (!(await send(action))) setForm("");
+    if (!(await send(action))) showForm("");
   };
   const opener = (name: Form, text: string) => {
     const toggle = () => {
       say("");
-      setForm(form === name ? "" : name);
+      showForm(form === name ? "" : name);
     };
     return (
       <button type="button" aria-expanded={form === name} onClick={toggle}>
@@ -72,7 +79,7 @@ export function Actions({ node: data, acts }: { node: NodeData; acts: Acts }) {
   return (
     <footer>
       {form === "params" && (
-        <form onSubmit={submit({ act: "change", node, params, reason })}>
+        <form onSubmit={submit({ act: "change", node, params: edits, reason })}>
           {Object.entries(params).map(([key, text]) => (
             <Field key={key} label={key} value={text} set={(typed) => setEdits({ ...edits, [key]: typed })} />
           ))}
