@@ -18,6 +18,7 @@ from hexdag_lab.views.session.workbench import Workbench
 from tests.agents.conftest import serve as serve
 from tests.agents.llm.computing import kit
 from tests.runtime.kit import open_gate, until
+from tests.views.assuming_run import assuming_run
 from tests.views.protocol import only_declared_messages
 from tests.views.screens import Screen
 from tests.views.teams import catalogue, in_groups, team
@@ -170,11 +171,13 @@ def test_a_past_moment_has_only_the_results_of_then(lab, open_tab, tmp_path):
     moment = run.state.at
     open_gate(tmp_path / "gate")
     run.wait(30)
-    assert len(tab.search("snap hook")) == 3
+    in_results = tab.search("snap hook")
+    assert sorted(in_results.values()) == [f"A [snap hook] in {name}" for name in ("Dutch", "French", "German")]
     tab.go(past=moment)
-    assert (tab.search("snap hook"), tab.lines()[-1][1]) == ({}, "working")
+    in_tasks = {node: f"Task: {text}" for node, text in in_results.items()}
+    assert (tab.search("snap hook"), tab.lines()[-1][1]) == (in_tasks, "working")
     tab.go(past=None)
-    assert len(tab.search("snap hook")) == 3
+    assert tab.search("snap hook") == in_results
 
 
 def test_a_fork_and_a_viewer_without_rights_have_the_same_findings(lab, open_tab):
@@ -397,3 +400,26 @@ def test_only_the_row_that_has_changed_is_sent_again(lab, open_tab, tmp_path):
     until(lambda: tab.lines()[0][1] == "done")
     assert {key for parts in sent for key in parts.get("findings_rows", ())} == {"check_part_4", "summary"}
     assert not any("findings" in parts or "pane" in parts for parts in sent)
+
+
+def test_the_text_of_a_task_is_searched_after_its_result_and_a_stale_hit_is_marked(lab, open_tab):
+    lab.add_agent(hx.Agent("clerk", does="Works", run=lambda inputs: "Ann owes 41"))
+    task = hx.task("clerk", "Who owes us for unpaid invoices?", title="Debts").after("load")
+    run = rested(lab, hx.Dag.of(load, task))
+    tab = open_tab(run)
+    assert tab.search("unpaid") == {"debts": "Task: Who owes us for [unpaid] invoices?"}
+    assert tab.search("owes") == {"debts": "Ann [owes] 41"}
+    assert tab.parts["findings_search"]["hits"][0]["mark"] == ""
+    run.reload(hx.node(lambda: 7, name="load"))
+    until(lambda: tab.parts["findings_search"]["hits"] and tab.parts["findings_search"]["hits"][0]["mark"] == "stale")
+
+
+@computes
+def test_assumptions_are_searched_and_old_words_are_never_shown_as_the_result(lab, open_tab, serve):
+    run, _ = assuming_run(lab, serve)
+    tab = open_tab(run)
+    assert tab.search("a gap a zero") == {"total": "Assumption: Is [a gap a zero]? zero"}
+    assert tab.search("dropped") == {"total": "Not assumed: [dropped]"}
+    assert tab.search("We sold")["total"].startswith("[We sold] 174")
+    run.decide("north", "does not count")
+    until(lambda: tab.search("We sold").get("total", "").startswith("Old words: [We sold] 174"), 60)

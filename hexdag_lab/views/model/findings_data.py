@@ -68,6 +68,7 @@ class SearchHit(TypedDict):
     title: str
     agent: str
     state: FindingPhase
+    mark: str  # as in the task's row, such as "stale"
     snippet: tuple[str, str, str]  # before the match, the match, and after it
 
 

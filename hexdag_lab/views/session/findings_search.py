@@ -1,12 +1,15 @@
-"""`ResultSearch`: searches the whole results, titles and errors of a run's tasks, in a thread of its own."""
+"""`ResultSearch`: searches the whole results of a run's tasks and what is said about them, in a thread of its own."""
 
 from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, NamedTuple
 
+from hexdag_lab.core.dag.code.display.exported_answers import question_of
+from hexdag_lab.core.dag.deciding import assumptions_of
+from hexdag_lab.core.dag.tasks import task_of
 from hexdag_lab.core.machine.explain.answers import answer_of_node
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.run import NodeState
@@ -76,33 +79,45 @@ class ResultSearch:
 
     def _search(self, view: RunView, name: str) -> _Outcome:
         source = _source(view.state, name)
-        pause_due = time.monotonic() + SHARE
+        is_partial = False
         try:
-            for value in _values(view, name):
-                for snippet in search_value(value, self._wanted):
-                    if snippet is not None or self._is_stopped:
-                        return _Outcome(source, snippet)
-                    if time.monotonic() > pause_due:
-                        time.sleep(SHARE / 5)
-                        pause_due = time.monotonic() + SHARE
+            if (snippet := self._first_match(_values(view, name))) is not None:
+                return _Outcome(source, snippet)
         except Exception:  # it is too large, gone or no plain data, or a library fails on its table
-            return _Outcome(source, is_partial=True)
-        return _Outcome(source)
+            is_partial = True
+        for label, text in _other_texts(view.state, name):
+            if (snippet := self._first_match([text])) is not None:
+                before, match, after = snippet
+                return _Outcome(source, (f"{label}: {before}", match, after))
+        return _Outcome(source, is_partial=is_partial)
+
+    def _first_match(self, values: Iterable[Any]) -> Snippet | None:
+        pause_due = time.monotonic() + SHARE
+        for value in values:
+            for snippet in search_value(value, self._wanted):
+                if snippet is not None or self._is_stopped:
+                    return snippet
+                if time.monotonic() > pause_due:
+                    time.sleep(SHARE / 5)
+                    pause_due = time.monotonic() + SHARE
+        return None
 
 
 def _source(state: RunState, name: str) -> object:
     record = state.nodes[name]
-    return record.state, record.fence, record.result, record.preview, state.dag.nodes[name].answer
+    spec = state.dag.nodes[name]
+    answer = answer_of_node(state, name)  # its words may become old without a new result
+    return record.state, record.fence, record.result, record.preview, spec.answer, answer, task_of(spec)
 
 
 def _values(view: RunView, name: str) -> Iterator[Any]:
-    """Yield the words, the result as it is shown, the title, and then all of the result."""
+    """Yield the present words, the result as it is shown, the title, and then all of the result."""
     title = long_title(view.state.dag, name)
     if view.state.nodes[name].state is not NodeState.SUCCEEDED:
         yield finding_of(view, name)["error"] if view.state.nodes[name].failure else ""
         yield title
         return
-    if (answer := answer_of_node(view.state, name)) is not None:
+    if (answer := answer_of_node(view.state, name)) is not None and not answer.stale:
         yield answer.words
     for part in parts_of_preview(view.result_preview(name)):
         if "table" in part:
@@ -120,8 +135,25 @@ def _values(view: RunView, name: str) -> Iterator[Any]:
     yield value
 
 
+def _other_texts(state: RunState, name: str) -> Iterator[tuple[str, str]]:
+    """Yield the texts that are not the node's result, each with a label, so that no reader takes them for it."""
+    spec = state.dag.nodes[name]
+    for assumption in assumptions_of(spec.answer, name).values():
+        yield "Assumption", f"{assumption.question} {assumption.option}"
+        yield from (("Not assumed", option) for option in assumption.options if option != assumption.option)
+    if spec.agent:
+        yield "Task", question_of(spec)
+    if (answer := answer_of_node(state, name)) is not None and answer.stale:
+        yield "Old words", answer.words
+
+
 def _hit(view: RunView, name: str, snippet: Snippet) -> SearchHit:
-    dag = view.state.dag
-    phase = "done" if view.state.nodes[name].state is NodeState.SUCCEEDED else finding_line(view, name)["state"]
-    agent = dag.nodes[name].agent or ""
-    return {"node": name, "title": node_title(dag, name), "agent": agent, "state": phase, "snippet": snippet}
+    line = finding_line(view, name)
+    return SearchHit(
+        node=name,
+        title=node_title(view.state.dag, name),
+        agent=line["agent"],
+        state=line["state"],
+        mark=line["mark"],
+        snippet=snippet,
+    )

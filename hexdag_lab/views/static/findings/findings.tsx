@@ -126,14 +126,14 @@ function hitsOf(props: Props): ComponentChildren {
       {isDone ? "" : " so far …"}
       {isDone && search.partly > 0 && `. ${counted(search.partly, "result")} could be searched only as far as shown.`}
     </p>,
-    ...search.hits.map(({ node, title, agent, state, snippet: [before, match, after] }) => (
+    ...search.hits.map(({ node, title, agent, state, mark, snippet: [before, match, after] }) => (
       <Row
         key={node}
         look="is-hit"
         line={{ title, agent }}
         sign={<StateSign state={state} />}
         {...foldOf(node, reader)}
-        text={[before, <mark>{match}</mark>, after]}
+        text={[mark && <span class="chip stale">{mark}</span>, before, <mark>{match}</mark>, after]}
       >
         <Hit node={node} match={match} {...props} />
       </Row>
