@@ -58,6 +58,11 @@ class RunRow(NamedTuple):
         return None
 
     @property
+    def goal(self) -> str:
+        """The beginning of its goal; empty if it has none."""
+        return str(self._asdict().get("goal", ""))
+
+    @property
     def is_goal_unmet(self) -> bool:
         """Whether the latest answer of its `done_when` is no."""
         check = self._asdict().get("goal_check")
@@ -65,7 +70,7 @@ class RunRow(NamedTuple):
 
 
 class _ExtendedRow(RunRow):
-    """The row of a queue, a dry run, or a run with `done_when`. A further field would break programs that unpack it."""
+    """The row of a queue, a dry run, or a run with a goal. A further field would break programs that unpack it."""
 
     extras: Mapping[str, Any] = FrozenDict()
 

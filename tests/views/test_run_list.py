@@ -11,6 +11,10 @@ from hexdag_lab.views.model import run_panel
 from hexdag_lab.views.session import lab_pages
 from hexdag_lab.views.session.expired import MOST_RUNS
 from hexdag_lab.views.session.lab_pages import RunList
+from tests.runtime.kit import until
+from tests.views.screens import Screen
+
+KEY = "sk-" + "a1B2c3D4" * 4
 
 
 def model(depth: int = 2) -> int:
@@ -86,3 +90,34 @@ def test_older_runs_are_read_as_time_allows(lab: hx.Lab, monkeypatch: pytest.Mon
     for seconds, unread in ((0.0, ["run-1"]), (60.0, []), (0.0, [])):
         monkeypatch.setattr(lab_pages, "READ_FOR", seconds)
         assert [row["id"] for row in runs.page(lab.runs())["rows"] if row["facts"] is None] == unread
+
+
+def test_the_list_and_the_chooser_have_each_runs_goal_without_its_secrets(lab: hx.Lab) -> None:
+    finished(lab, model)
+    lab.start(hx.Dag.of(model), goal=f"Find flats\nin Zürich with {KEY}", run_id="flats").wait(30)
+    screen = Screen(lab, page="Runs")
+    try:
+        rows = until(lambda: screen.parts.get("runs"))["rows"]
+    finally:
+        screen.bench.stop()
+    goal = rows[0]["facts"]["goal"]
+    assert (goal.startswith("Find flats in Zürich"), KEY in goal, rows[1]["facts"]["goal"]) == (True, False, "")
+    assert screen.parts["nav"]["goals"] == {"flats": goal}
+
+
+def asking() -> str:
+    return hx.context().question("Which day?", options=["Monday", "Friday"])
+
+
+def test_the_page_decide_names_the_runs_of_questions_and_of_proposals(lab: hx.Lab) -> None:
+    lab.add_agent(hx.Agent("critic"))
+    shop = lab.start(hx.Dag.of(model), run_id="shop")
+    shop.wait(30)
+    proposal = shop.set_params("model", {"depth": 3}, by="critic")
+    lab.start(hx.Dag.of(asking), run_id="flats").wait_for_inbox(30)
+    screen = Screen(lab, page="Decide")
+    try:
+        page = until(lambda: screen.parts.get("decide"))
+    finally:
+        screen.bench.stop()
+    assert (page["own"], page["places"], page["oldest"]) == (2, ["shop", "flats"], proposal.at)

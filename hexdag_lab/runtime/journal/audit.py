@@ -378,6 +378,8 @@ class _Audit:
                 return self.notes.append(f"the rows after {row.seq - 1} were not replayed")
         wanted = summary(self.state) if self.state.started else {}
         wanted.pop("acted", None)  # it only serves later runs, and earlier releases did not write it
+        if "goal_check" not in wanted and "goal" not in (self.summary or ()):  # up to 0.12, it came only with a check
+            wanted.pop("goal", None)
         differ = sorted(key for key, value in wanted.items() if self.summary and self.summary.get(key) != value)
         if differ:
             self.wrong(self.last, f"the run's summary differs from its journal in {', '.join(differ)}")

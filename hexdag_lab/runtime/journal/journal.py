@@ -267,10 +267,11 @@ def summary(state: RunState) -> dict[str, Any]:
         found["cases"] = stage_progress.case_counts(state)
     if state.dry_run:
         found["dry_run"] = True
+    if state.discussion.goal or state.discussion.done_when is not None:
+        found["goal"] = shortened(masked_words(state.discussion.goal), MAX_GOAL_REASON)
     if state.discussion.done_when is not None:
         check = state.discussion.goal_check
-        answer = check and {"met": check.met, "reason": check.reason, "version": check.version}
-        found |= {"goal": shortened(masked_words(state.discussion.goal), MAX_GOAL_REASON), "goal_check": answer}
+        found["goal_check"] = check and {"met": check.met, "reason": check.reason, "version": check.version}
     if state.steps.actors:  # a later run with the same inputs looks for this
         nodes = sorted(state.steps.actors)[:MAX_ACTORS]
         found["acted"] = {"nodes": nodes, "inputs": inputs_digest(state.inputs), "graph": state.dag.digest.hex()}

@@ -46,6 +46,7 @@ class RunWaits(TonedText):
 class RunFacts(TypedDict):
     """What only a run's journal says. `seconds` is the time that it has run, without the time at rest."""
 
+    goal: str
     objective: RunObjective | None
     seconds: float
     waits: list[RunWaits]

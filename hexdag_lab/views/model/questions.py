@@ -104,7 +104,8 @@ def asked(state: RunState, viewer: str = "") -> list[dict[str, Any]]:
         if question.ask.cause and doubt["calls"] and not card.notes:  # a card shows the notes of only one question
             key = f"{state.run} {question.node} {question.ask.cause} {card.options}"
         barred = "" if card.may_answer else why
-        cards.append(card._asdict() | doubt | {"card": key, "at": question.at, "barred": barred, "run_label": label})
+        facts = {"card": key, "at": question.at, "barred": barred, "run": state.run, "run_label": label}
+        cards.append(card._asdict() | doubt | facts)
     return cards
 
 

@@ -1,10 +1,11 @@
-"""A run in the list of runs: its inputs, its objective, its time and cost, and what waits."""
+"""A run in the list of runs: its goal, its inputs, its objective, its time and cost, and what waits."""
 
 from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
+from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.base.wording import counted, first_few
 from hexdag_lab.core.machine.explain.outdated import outdated
 from hexdag_lab.core.machine.state import RunState
@@ -12,6 +13,7 @@ from hexdag_lab.core.machine.studies.opening import openings
 from hexdag_lab.core.runs.metrics import directed_objective
 from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.core.studies.terms import StudyTerms
+from hexdag_lab.lab.run_index import RunRow
 from hexdag_lab.lab.study.study import Study
 from hexdag_lab.runtime.publish.run_view import RunView, shown_inputs
 
@@ -23,6 +25,8 @@ from .queue_panel import cases_line
 from .run_panel import count_done, short
 
 MAX_INPUTS = 3
+MAX_GOAL = 160  #: characters in a row of the list
+MAX_CHOICE = 70  #: characters of a goal in the chooser of runs
 
 
 def run_facts(view: RunView, studies: Sequence[Study], viewer: str, now: float) -> RunFacts:
@@ -32,6 +36,7 @@ def run_facts(view: RunView, studies: Sequence[Study], viewer: str, now: float) 
         waits.append({"kind": "outdated", "text": counted(count, "stale node"), "tone": "warn"})
     inputs = [f"{wording.clean(name, 40)}: {short(value)}" for name, value in shown_inputs(view).items()]
     return {
+        "goal": wording.clean(masked_words(view.state.discussion.goal), MAX_GOAL),
         "objective": objective(view),
         "seconds": view.state.used(now).seconds or 0.0,
         "waits": waits,
@@ -40,6 +45,11 @@ def run_facts(view: RunView, studies: Sequence[Study], viewer: str, now: float) 
         "cost": paid_money(view.state),
         "inputs": first_few(inputs, MAX_INPUTS),
     }
+
+
+def goals_of(rows: Sequence[RunRow]) -> dict[str, str]:
+    """Return the goals of those runs that have one, by id. This reads no journal."""
+    return {row.id: wording.clean(row.goal, MAX_CHOICE) for row in rows if row.goal}
 
 
 def objective(view: RunView) -> RunObjective | None:

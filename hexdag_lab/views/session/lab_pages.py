@@ -110,10 +110,14 @@ class LabPages:
             card = decision(run.feed.state, proposal, now, viewer)
             latest.append({**card, "receipt": receipt_of(run, card) if card["version"] else ""})
         self._trials.add_to([*cards, *latest], lambda run: self._lab.open_run(run).view)
+        of_others += [question["id"] for question in questions if question["id"] not in own]
+        own_cards = [card for card in (*cards, *questions) if card["id"] not in of_others]
         return {
             "own": len(own),
+            "places": list(dict.fromkeys(card.get("file") or card["run"] for card in own_cards)),
+            "oldest": min((card["at"] for card in own_cards), default=0.0),
             "others": len(waiting) - len(own),
-            "of_others": of_others + [question["id"] for question in questions if question["id"] not in own],
+            "of_others": of_others,
             "questions": questions,
             "cards": cards,
             "alike": alike if len(alike) > 1 else [],

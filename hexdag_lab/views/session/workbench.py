@@ -34,6 +34,7 @@ from hexdag_lab.views.model.messages import (
     ToPage,
     ToServer,
 )
+from hexdag_lab.views.model.run_list import goals_of
 from hexdag_lab.views.model.shown_diff import without_known
 
 from .conversations import Conversations
@@ -446,12 +447,13 @@ class Workbench:
 
     def _nav(self) -> dict[str, Any]:
         of_files = self._files.by_run()
-        names = [row.id for row in reversed(self._rows) if row.id not in of_files]
+        rows = [row for row in reversed(self._rows) if row.id not in of_files][:200]
         return {
             "drafts": bool(self._lab.drafts()),
             "studies": bool(study_ids(self._lab)),
             "waiting": self._pages.count_own_decisions() if any(row.open for row in self._rows) else 0,
-            "runs": names[:200],
+            "runs": [row.id for row in rows],
+            "goals": goals_of(rows),
             "files": self._files.names(),
             "runs_of_file": [row.id for row in self._files.runs_of(self._place.file)],
         }

@@ -17,6 +17,8 @@ import { Empty } from "../workbench/parts.js";
  * @typedef {object} DecidePage
  * @property {number} own How many decisions the viewer can make.
  * @property {number} others How many only others can.
+ * @property {string[]} places The runs or files of the viewer's decisions.
+ * @property {number} oldest When the first of them began to wait.
  * @property {string[]} of_others The cards and questions that have none for the viewer.
  * @property {import("../review/question.tsx").Asked[]} questions
  * @property {Listed[]} cards
@@ -68,8 +70,6 @@ export function Decide({ data, acts, go, hasKeys }) {
   const review = `${unreviewed.length} ${unreviewed.length === 1 ? "proposal is" : "proposals are"} open to your review`;
   const nothing = others ? "Nothing waits for your decision" : "Nothing waits for a decision";
   const idle = unreviewed.length ? review : nothing;
-  const runs = [...new Set(cards.map((card) => card.file || card.run))].join(", ");
-  const oldest = Math.min(...cards.map((card) => card.at));
   /** @type {(card: Listed, form?: { compact?: boolean, folded?: boolean }) => unknown} */
   const drawn = (card, form) =>
     html`<${Card}
@@ -106,7 +106,7 @@ export function Decide({ data, acts, go, hasKeys }) {
   return html`<main class="page" ref=${inbox.page}>
     <header>
       <h2 tabindex="-1">${count ? `${count} ${count === 1 ? "decision waits" : "decisions wait"}` : idle}</h2>
-      ${cards.length > 0 && html`<span class="dim">in ${runs} · oldest ${ago(oldest)}</span>`}
+      ${count > 0 && html`<span class="dim">in ${data.places.join(", ")} · oldest ${ago(data.oldest)}</span>`}
       ${together.length > 1 && html`<button type="button" onClick=${approveAll}>${all}</button>`}
     </header>
     ${said && html`<p role="status" class="bad">${said}</p>`}

@@ -1,4 +1,4 @@
-// The page Runs: each file with its score and verdict, and each other run with its objective, its duration, and what waits.
+// The page Runs: each file with its score and verdict, and each other run with its goal, its duration, and what waits.
 
 import { html } from "htm/preact";
 import { Score, VerdictBadge } from "../file/history.tsx";
@@ -13,6 +13,7 @@ import { Sheet } from "../table/sheet.tsx";
 
 const HEADS = [
   "run",
+  "goal",
   "state",
   "inputs",
   "objective",
@@ -24,6 +25,7 @@ const HEADS = [
   "by",
   "started",
 ];
+const OPTIONAL_HEADS = ["goal", "objective"]; // shown only if a run has one
 const FILE_HEADS = ["file", "test score", "verdict", "waiting", "version", "by", "changed"];
 const PAGE_OF = { proposal: "Decide", question: "Decide", study: "Studies", outdated: "Run" };
 
@@ -67,10 +69,11 @@ function cellsOfFile({ file, latest, scored, waits }, go) {
  * @param {Go} go
  */
 function cellsOf(run, go) {
-  const { objective, seconds, done, cases = "", cost = "", inputs = "", waits = [] } = run.facts ?? {};
+  const { goal = "", objective, seconds, done, cases = "", cost = "", inputs = "", waits = [] } = run.facts ?? {};
   const open = (/** @type {string} */ page) => go({ page, run: run.id });
   return [
     html`<button type="button" class="link" onClick=${() => open("Run")}>${run.id}</button>`,
+    goal && html`<span dir="auto">${goal}</span>`,
     html`<${Status} ...${run} />`,
     inputs,
     objective ? html`<span><b>${objective.value || "–"}</b> <span class="dim">${objective.name}</span></span>` : "",
@@ -86,13 +89,16 @@ function cellsOf(run, go) {
 
 /** @param {{ data: RunsPage, go: Go }} props */
 export function Runs({ data, go }) {
-  const rows = data.rows.map((run) => cellsOf(run, go));
+  const wholeRows = data.rows.map((run) => cellsOf(run, go));
+  const isShown = HEADS.map((head, column) => !OPTIONAL_HEADS.includes(head) || wholeRows.some((row) => row[column]));
+  const heads = HEADS.filter((_, column) => isShown[column]);
+  const rows = wholeRows.map((row) => row.filter((_, column) => isShown[column]));
   const files = data.files.map((file) => cellsOfFile(file, go));
   return html`<main class="page">
     ${files.length > 0 && html`<h2>Files</h2>`}
     <${Sheet} label="Files" heads=${FILE_HEADS} rows=${files} />
     ${(rows.length > 0 || files.length === 0) && html`<h2>Runs</h2>`}
     ${rows.length + files.length === 0 && html`<${NoRuns} />`}
-    <${Sheet} label="Runs" heads=${HEADS} rows=${rows} numbers=${["nodes done", "cost", "duration"]} />
+    <${Sheet} label="Runs" heads=${heads} rows=${rows} numbers=${["nodes done", "cost", "duration"]} />
   </main>`;
 }

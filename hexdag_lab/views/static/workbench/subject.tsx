@@ -2,7 +2,7 @@
 
 import type { Go } from "../pages/actions.d.ts";
 
-export type Nav = { runs: string[]; files: string[] };
+export type Nav = { runs: string[]; files: string[]; goals?: Record<string, string> };
 type Props = { run?: string; file?: string; nav: Nav | undefined; go: Go };
 
 const FILE = "file:"; // no id of a run has a colon
@@ -12,6 +12,9 @@ export const shortPath = (file: string) => file.replace(/^(\.\.\/)+/, "");
 
 export function Subject({ run, file, nav, go }: Props) {
   if (!nav || nav.runs.length + nav.files.length < 2) return <b class="title">{file ? shortPath(file) : run}</b>;
+  const goals = new Map(Object.entries(nav.goals ?? {}));
+  // The goal of the open run stands beside the chooser.
+  const labelOf = (name: string) => (name !== run && goals.has(name) ? `${name} · ${goals.get(name)}` : name);
   const choose = (value: string) =>
     go(value.startsWith(FILE) ? { page: "Run", file: value.slice(FILE.length) } : { page: "Run", run: value });
   return (
@@ -28,7 +31,7 @@ export function Subject({ run, file, nav, go }: Props) {
       ))}
       {nav.runs.map((name) => (
         <option key={name} value={name}>
-          {name}
+          {labelOf(name)}
         </option>
       ))}
     </select>
