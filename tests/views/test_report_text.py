@@ -8,7 +8,10 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.runtime.journal.journal import Damaged
+from hexdag_lab.views.model.decision import heading
+from hexdag_lab.views.model.result_parts import parts_of_value
 from hexdag_lab.views.render import report_text
+from hexdag_lab.views.render.finding import result_html
 from tests.runtime.kit import until
 from tests.views.reports import assert_in_order, everything_in, text_of
 from tests.views.screens import Screen
@@ -186,3 +189,39 @@ def test_a_damaged_journal_of_another_run_does_not_prevent_a_report(lab, page_of
     monkeypatch.setattr(hx.Lab, "standings", damaged)
 
     assert "4,217" in text_of(page_of(run))
+
+
+def test_a_plan_goes_by_the_titles_of_its_tasks_in_their_order_and_has_the_objections_of_agents(lab, page_of):
+    lab.add_agent(hx.Agent("writer", run=echo))
+    lab.add_agent(hx.Agent("critic", vote=lambda _: hx.Ballot(False, "Nobody checks the prices.")))
+    run = lab.start(hx.Dag.of(load), goal="A catalogue", policy=hx.OwnerDecides() & hx.Quorum(1))
+    plan = hx.Changeset.on(run.dag).add_node(hx.task("writer", "Look them up.", title="Find prices"))
+    plan = plan.add_node(hx.task("writer", "Sum it up.", title="Compare them").after("find_prices"))
+    proposal = run.propose(plan, by="writer")
+    until(lambda: proposal.tally.ballots)
+    proposal.vote("dana", "approve")
+    run.wait(30)
+    title = "Add “Find prices” and “Compare them”"
+    assert heading(run.state, run.state.proposals[proposal.id]) == title
+    objection = f"critic objected to {title} (applied all the same): “Nobody checks the prices.”"
+    assert_in_order(text_of(page_of(run)), "Objections of agents", objection, f"dana approved {title}")
+
+
+def test_the_title_of_a_long_plan_counts_the_tasks_that_do_not_fit(lab):
+    lab.add_agent(hx.Agent("writer", run=echo))
+    run = lab.start(hx.Dag.of(load))
+    plan = hx.Changeset.on(run.dag)
+    for number in range(1, 12):
+        plan = plan.add_node(hx.task("writer", "Write to them.", title=f"Ask the supplier number {number} for a quote"))
+    proposal = run.propose(plan, by="writer")
+    assert heading(run.state, run.state.proposals[proposal.id]) == (
+        "Add “Ask the supplier number 1 for a quote”, “Ask the supplier number 2 for a quote” and 9 more"
+    )
+
+
+@pytest.mark.parametrize(
+    ("text", "tag"),
+    [("It is ready.", "p"), ("Dear Ann,\nthank you.", "p"), ('{"a": 1}', "pre"), ("name    age\nAnn     41", "pre")],
+)
+def test_only_a_text_whose_spaces_matter_has_the_font_of_code(text, tag):
+    assert result_html(parts_of_value(text)).startswith(f"<{tag} ")

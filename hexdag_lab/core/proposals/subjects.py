@@ -32,17 +32,24 @@ class GraphChange(NamedTuple):
         return self.changeset.summary if self.fix is None else self.fix.title
 
     @property
-    def action(self) -> str:
-        if self.fix is not None:
-            return self.fix.title
+    def nodes_by_verb(self) -> dict[str, Sequence[str]]:
+        """The nodes that it would "add", "remove", "change" or "rewire". A verb without nodes is left out."""
         change = self.changeset
         named = {*change.added, *change.removed, *change.changed}
         removed = set(change.removed)
         rewired = sorted({down for up, down in change.edges if down not in named and up not in removed})
         verbs = (("add", change.added), ("remove", change.removed), ("change", change.changed), ("rewire", rewired))
-        parts = [f"{verb} {_span(names)}" for verb, names in verbs if names]
+        return {verb: names for verb, names in verbs if names}
+
+    @property
+    def action(self) -> str:
+        if self.fix is not None:
+            return self.fix.title
+        change = self.changeset
+        parts = [f"{verb} {_span(names)}" for verb, names in self.nodes_by_verb.items()]
         if not parts:
             return change.summary
+        removed = set(change.removed)
         told = [name for name, notes in change.notes.items() if notes.added]
         untold = [name for name, notes in change.notes.items() if notes.dropped and name not in removed]
         parts += [f"give {_span(told)} a note"] if told else []

@@ -24,7 +24,7 @@ from hexdag_lab.core.machine.explain.influence import deciders_without_advisers,
 from hexdag_lab.core.machine.explain.needed import as_seen_by, needed_for
 from hexdag_lab.core.machine.explain.outline import CardOutline
 from hexdag_lab.core.machine.explain.standing import MOST_RIVALS, edit_in_words, present_plan
-from hexdag_lab.core.machine.explain.title import change_in_words, title_of
+from hexdag_lab.core.machine.explain.title import change_in_words
 from hexdag_lab.core.machine.explain.vote_words import in_weights
 from hexdag_lab.core.machine.model_calls.expected import calls_text, expected_calls, money_left
 from hexdag_lab.core.machine.proposals.electorate import may_vote
@@ -43,6 +43,7 @@ from .change_summary import is_drawn_whole, summary, with_values
 from .due_votes import awaited, is_due
 from .evidence import evidence_data, fix_data, terms_data
 from .letters import letter_of
+from .plan_title import shown_title
 from .review_data import CardData, FactData, LostWork, ParameterRow, ParameterTable, StepRemarkData
 
 MAX_REMARK_LENGTH = 2000  #: characters; the card's full text has the rest
@@ -242,7 +243,7 @@ def barred(state: RunState, viewer: str) -> str:
 
 def heading(state: RunState, proposal: Proposal) -> str:
     """The title that its proposer gave, or else what would be done, with a verb and names: "Add fit_10 … fit_15"."""
-    return wording.clean(title_of(state, proposal), 120)
+    return wording.clean(shown_title(state, proposal), 120)
 
 
 def facts(state: RunState, proposal: Proposal) -> list[FactData]:

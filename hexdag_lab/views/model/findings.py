@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence, Set
 from itertools import islice, takewhile
 from typing import NamedTuple
 
@@ -11,14 +11,14 @@ from hexdag_lab.core.base.speedups import last_answer, last_answer_to_all
 from hexdag_lab.core.base.wording import counted, natural
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.tasks import is_task, task_of
-from hexdag_lab.core.machine.explain.title import title_of
 from hexdag_lab.core.machine.hiding import may_quote_hidden
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.votes.agent import Seat
-from hexdag_lab.core.votes.ballot import BY_EDIT, Ballot, Choice
+from hexdag_lab.core.votes.ballot import BY_EDIT, OBJECTIONS, Ballot, Choice
 
 from .findings_data import PersonDecision as PersonDecision
+from .plan_title import shown_title
 from .tool_calls import item_name, item_noun, shown_to
 from .wording import clean
 
@@ -137,19 +137,42 @@ def shared_start(titles: Sequence[str]) -> str:
 
 def decisions_of_people(state: RunState, viewer: str | None = None) -> list[PersonDecision]:
     """Return people's votes on what others have proposed, oldest first. Without a viewer, sealed ones are left out."""
-    decisions = [decision for proposal in state.proposals.values() for decision in _votes_on(state, proposal, viewer)]
+    decisions: list[PersonDecision] = []
+    for proposal in state.proposals.values():
+        people = _people_in(state, proposal)
+        if proposal.call is None:
+            people.discard(proposal.by)
+        decisions += _votes_on(state, proposal, people, viewer)
     return sorted(decisions, key=lambda decision: decision["at"])
 
 
-def _votes_on(state: RunState, proposal: Proposal, viewer: str | None) -> Iterator[PersonDecision]:
-    people = {ballot.voter for ballot in proposal.ballots_of_people} | {state.owner}
-    if proposal.call is None:
-        people.discard(proposal.by)
-    if people.isdisjoint(proposal.cast()):
+def objections_of_agents(state: RunState) -> list[PersonDecision]:
+    """Return what agents have said against the plans of a run with a goal or with tasks, oldest first.
+
+    Sealed votes are left out."""
+    if not (state.discussion.goal or has_tasks(state)):
+        return []
+    objections: list[PersonDecision] = []
+    for proposal in state.proposals.values():
+        if not proposal.changes_graph or proposal.is_answer:  # an answer has its reviews below it
+            continue
+        objectors = {ballot.voter for ballot in proposal.ballots if ballot.choice in OBJECTIONS}
+        outcome = "applied all the same" if proposal.version else proposal.state.lower()
+        for vote in _votes_on(state, proposal, objectors - _people_in(state, proposal), None):
+            objections.append({**vote, "verb": "objected to", "subject": f"{vote['subject']} ({outcome})"})
+    return sorted(objections, key=lambda objection: objection["at"])
+
+
+def _people_in(state: RunState, proposal: Proposal) -> set[str]:
+    return {ballot.voter for ballot in proposal.ballots_of_people} | {state.owner}
+
+
+def _votes_on(state: RunState, proposal: Proposal, voters: Set[str], viewer: str | None) -> Iterator[PersonDecision]:
+    if voters.isdisjoint(proposal.cast()):
         return
     node = proposal.node if proposal.call is None else proposal.call.node
     dag = state.versions[proposal.base - 1].dag
-    subject = title_of(state, proposal)
+    subject = shown_title(state, proposal)
     if proposal.call is not None:
         subject = node_title(dag, proposal.call.node)
     elif proposal.is_answer:
@@ -158,7 +181,7 @@ def _votes_on(state: RunState, proposal: Proposal, viewer: str | None) -> Iterat
     if proposal.call is not None and proposal.call.item is not None and not (is_private or proposal.call.is_private):
         subject += f", {item_noun(state, proposal.call.node)} {masked_words(item_name(proposal.call.item))}"
     for ballot in shown_to(state, proposal, viewer or "").seen_by(viewer or "", state.policy_for(proposal)):
-        if ballot.voter in people and ballot.present and ballot.choice in _VERBS:
+        if ballot.voter in voters and ballot.present and ballot.choice in _VERBS:
             yield {
                 "proposal": proposal.id,
                 "at": ballot.at,

@@ -10,13 +10,13 @@ from hexdag_lab.core.base.wording import listed
 from hexdag_lab.core.dag.answer import NEW_WORDS
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.discussion.events import TurnBegan
-from hexdag_lab.core.machine.explain.title import title_of
 from hexdag_lab.core.machine.hiding import is_private
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.core.runs.question import WAS_DONE, Ask, Question
 
 from .findings import MAX_REASON, MAX_TITLE, PersonDecision, decisions_of_people, node_title
+from .plan_title import shown_title
 from .tool_calls import is_person
 from .wording import clean
 
@@ -64,7 +64,7 @@ def _own_changes(state: RunState, proposal: Proposal) -> Iterator[PersonDecision
         yield _decision(proposal.at, proposal.by, verb, subject + outcome, proposal.reason)
     elif change.nodes or not (change.noted or change.unnoted):
         verb = "proposed a change:" if outcome else "made a change:"
-        yield _decision(proposal.at, proposal.by, verb, title_of(state, proposal) + outcome, proposal.reason)
+        yield _decision(proposal.at, proposal.by, verb, shown_title(state, proposal) + outcome, proposal.reason)
 
 
 def _answers_and_messages(state: RunState, events: Sequence[ev.AnyEvent]) -> Iterator[PersonDecision]:

@@ -27,6 +27,11 @@ def is_markdown(text: str) -> bool:
     return bool(_MARKS.search(text)) or (text.count(" ") >= MIN_WORDS and "\n " not in text)
 
 
+def is_preformatted(text: str) -> bool:
+    """Return whether a text needs a font of fixed width."""
+    return bool(_PREFORMATTED.search(text)) or "\n " in text
+
+
 def readable(shown: Preview) -> Preview:
     """Return what screens show of a preview. Its kind may also be "markdown"."""
     if shown.kind == "parts":

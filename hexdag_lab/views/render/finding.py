@@ -13,6 +13,7 @@ from hexdag_lab.core.base.written_numbers import NOT_IN_RESULT, places_of_number
 from hexdag_lab.core.dag.answer import steer_call
 from hexdag_lab.serialization.preview_html import html_of
 from hexdag_lab.views.model.finding_data import FindingNote, FindingReview, NodeFinding, ResultPart, ResultTable
+from hexdag_lab.views.model.readable import is_preformatted
 
 from .assumptions import assumption_lines, assumptions_html
 from .pictures import listing
@@ -129,7 +130,8 @@ def _part_html(part: ResultPart) -> str:
     if part["kind"] == "markdown":
         return name + words_html(part["text"])
     if part["kind"] == "text":
-        return f'{name}<pre dir="auto" {_CODE}>{text}</pre>'
+        tag = "pre" if is_preformatted(part["text"]) else "p"
+        return f'{name}<{tag} dir="auto" {_CODE}>{text}</{tag}>'
     return f"{name}<p>{text}</p>"
 
 

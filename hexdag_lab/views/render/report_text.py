@@ -1,4 +1,4 @@
-"""The part of a report that people read: the goal, the answer, the findings, and what people have decided.
+"""The part of a report that people read: the goal, the answer, the findings, and who has objected or decided.
 
 It is plain HTML, so that it also reads in a mail program's preview and on paper. Every text is escaped."""
 
@@ -69,6 +69,8 @@ def report_text(
     if found and groups:
         is_open = len(names) - len(answers) <= MAX_OPEN
         sections["Findings"] = "".join(_group(state, group, found, bodies, is_open=is_open) for group in groups)
+    if options.answers is None and (objections := findings.objections_of_agents(state)):
+        sections["Objections of agents"] = _decisions(objections)
     if decisions:
         sections["Decisions of people"] = _decisions(decisions)
 

@@ -14,11 +14,12 @@ from hexdag_lab.core.base.wording import listed, natural
 from hexdag_lab.core.dag.dag import Dag, Entry
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.tasks import taker_of
-from hexdag_lab.core.machine.explain.title import first_sentence, title_of
+from hexdag_lab.core.machine.explain.title import first_sentence
 from hexdag_lab.core.machine.state import RunState, Version
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.views.model import wording
 from hexdag_lab.views.model.letters import letter_of, number_of
+from hexdag_lab.views.model.plan_title import shown_title
 
 from .data import BoxHead
 
@@ -171,7 +172,7 @@ def _subgraph_origin(name: str, origin: Origin) -> Origin:
 
 def _title(state: RunState, proposal: Proposal) -> str:
     if proposal.title or not proposal.reason or proposal.follows:
-        return wording.clean(title_of(state, proposal), MAX_TITLE)
+        return wording.clean(shown_title(state, proposal), MAX_TITLE)
     return _start_of(proposal.reason)
 
 
