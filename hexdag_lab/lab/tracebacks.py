@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import linecache
+import re
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -21,6 +22,8 @@ from .kernel import current_shell
 
 CONTEXT = 2  #: lines of a cell before and after the one that failed
 WIDTH = 75
+SOME_CELL = "Notebook cell"  #: one that another kernel has run, so that its number is not known
+_CELL_FILE = re.compile(r"[/\\]ipykernel_\d+[/\\]\d+\.py$")
 
 
 class NodeTraceback(Exception):
@@ -65,6 +68,18 @@ def as_in_jupyter(kind: str, message: str, trace: str, notes: Iterable[str] = ()
     return safe("\n".join([*([head] if frames else []), *frames, f"{kind}: {message}" if message else kind, *notes]))
 
 
+def with_cell_names(trace: str) -> str:
+    """Return a trace that names cells, and not the temporary files that stand for them in a kernel."""
+    lines = []
+    for line in trace.splitlines(keepends=True):
+        frame = FRAME.fullmatch(line.rstrip("\n"))
+        if frame is not None and (cell := _cell(frame[1])[0]):
+            lines.append(line.replace(f'File "{frame[1]}"', cell))
+        else:
+            lines.append(line)
+    return "".join(lines)
+
+
 def _frame(text: str) -> str:
     """One frame of a traceback as Jupyter shows it: the cell, and the lines around the failing one."""
     first, _, source = text.partition("\n")
@@ -75,9 +90,8 @@ def _frame(text: str) -> str:
     where = "" if is_module_level(function) else f", in {function}"
     cell, lines = _cell(file)
     if not 0 < number <= len(lines):
-        return f"File {file}:{number}{where}\n" + "".join(
-            f"{number:>7} {line}\n" for line in dedent(source).splitlines()[:1]
-        )
+        place = f"{cell}, line {number}" if cell else f"File {file}:{number}"
+        return f"{place}{where}\n" + "".join(f"{number:>7} {line}\n" for line in dedent(source).splitlines()[:1])
     shown = range(max(1, number - CONTEXT), min(len(lines), number + CONTEXT) + 1)
     rows = (f"{'-' * (5 - len(str(n)))}> {n}" if n == number else f"{n:>7}" for n in shown)
     code = "".join(f"{row} {lines[n - 1].rstrip()}\n" for row, n in zip(rows, shown, strict=True))
@@ -87,13 +101,14 @@ def _frame(text: str) -> str:
 def _cell(file: str) -> tuple[str, list[str]]:
     """Return the name and the lines of the cell that a file stands for; no lines if this notebook has not run it."""
     compiler = getattr(current_shell(), "compile", None)
+    other_cell = SOME_CELL if _CELL_FILE.search(file) else ""
     if compiler is None:
-        return "", []
+        return other_cell, []
     # ipykernel names the file after the cell's text, in a folder that changes with each restart.
     for name in (file, str(Path(compiler.get_code_name("", "", 0)).parent / Path(file).name)):
         if label := _label(compiler, name):
             return " ".join(label), lines_of(masked_code("".join(linecache.getlines(name)), keep_lines=True))
-    return "", []
+    return other_cell, []
 
 
 def _label(compiler: Any, file: str) -> Iterable[str] | None:

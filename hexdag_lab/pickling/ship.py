@@ -29,6 +29,7 @@ from pickle import PicklingError
 from textwrap import dedent
 from types import CodeType, FunctionType, MappingProxyType, ModuleType
 from typing import Any, NamedTuple
+from weakref import WeakKeyDictionary
 
 import cloudpickle
 from cloudpickle import cloudpickle as inner
@@ -58,7 +59,7 @@ from hexdag_lab.core.dag.code.identity.full_digest import FullDigest, hidden_glo
 from hexdag_lab.core.dag.code.identity.function_code import code_of
 from hexdag_lab.core.dag.code.identity.live_objects import is_live
 from hexdag_lab.core.dag.code.identity.reading import Reading
-from hexdag_lab.core.dag.code.references import cells_of, globals_of, is_own_code, module_of
+from hexdag_lab.core.dag.code.references import cells_of, codes_in, globals_of, is_own_code, module_of
 from hexdag_lab.core.dag.code.signature.params import as_given, objects_in
 from hexdag_lab.core.dag.node import Node, NodeSpec
 from hexdag_lab.core.studies import node_prompts
@@ -220,6 +221,26 @@ def _last_appendix(data: bytes, mark: bytes, end: int) -> tuple[bytes, int]:
 def source_in(data: bytes) -> str:
     """The text of the function in packed code, for people to read; nothing is unpickled for it."""
     return _last_appendix(data, _SOURCE, len(data))[0].decode("utf-8", "replace")
+
+
+#: The text of each loaded function, and the number of its first line. It is not in `linecache`, because digests are
+#: made from that, and it would have only a part of the file.
+_TEXTS: WeakKeyDictionary[CodeType, tuple[int, str]] = WeakKeyDictionary()
+
+
+def _remember_text(fn: Any, data: bytes) -> None:
+    if not isinstance(fn, FunctionType):
+        return
+    function = inspect.unwrap(fn)  # as for the stored text
+    if isinstance(function, FunctionType):
+        text = function.__code__.co_firstlineno, source_in(data)
+        _TEXTS.update(dict.fromkeys(codes_in(function.__code__), text))
+
+
+def stored_line(code: CodeType, number: int) -> str:
+    """A line of a node's function as it was packed, for a traceback once its cell is gone; empty if it is not known."""
+    first, text = _TEXTS.get(code, (0, ""))
+    return dict(enumerate(text.split("\n"), first)).get(number, "").strip()
 
 
 def modules_in(data: bytes) -> bytes:
@@ -497,6 +518,7 @@ class _Loaded:
                 classes: dict[tuple[str, str], type] = {}
                 with clients.requiring({} if run is None else variables):
                     found = LoadedCode(*unpack(data, digest, classes, key[0], unlocked))
+                _remember_text(found.fn, data)
                 facts = found.unchecked or facts_in(data)
                 if run is not None:
                     _compare_with_original(found, facts, run)

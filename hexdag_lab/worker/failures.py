@@ -26,6 +26,7 @@ from hexdag_lab.core.dag.options import name_of_error
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.runs.run import Failure
 from hexdag_lab.model_calls.pacing import limits as rate_limits
+from hexdag_lab.pickling.ship import stored_line
 from hexdag_lab.serialization import preview as previewing
 
 from .error_secrets import secrets_near
@@ -194,13 +195,24 @@ def _retry_after(error: BaseException) -> float | None:
 
 def _trace(error: BaseException, causes: int = MAX_CAUSES) -> str:
     """The user's lines, the outermost first, after those of the errors that caused this one."""
-    frames = [frame for frame in traceback.extract_tb(error.__traceback__) if not _ours(frame.filename)]
+    frames = [frame for frame in _frames(error.__traceback__) if not _ours(frame.filename)]
     text = _formatted(frames)
     cause = error.__cause__ or (None if error.__suppress_context__ else error.__context__)
     if cause is None or not causes or isinstance(error, HexdagError):  # the message of a HexdagError includes its cause
         return text
     earlier = _trace(cause, causes - 1)
     return f"{earlier}{type(cause).__name__}: {message_of(cause)}\n\nand then:\n{text}" if earlier else text
+
+
+def _frames(tb: TracebackType | None) -> list[traceback.FrameSummary]:
+    """Return the frames of a traceback. A function from a cell that this process lacks gets its stored lines."""
+    frames = []
+    for summary, (frame, number) in zip(traceback.extract_tb(tb), traceback.walk_tb(tb), strict=False):
+        if not summary.line and (line := stored_line(frame.f_code, number)):
+            frames.append(traceback.FrameSummary(summary.filename, number, summary.name, line=line))
+        else:
+            frames.append(summary)
+    return frames
 
 
 def _formatted(frames: list[traceback.FrameSummary]) -> str:

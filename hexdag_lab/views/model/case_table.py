@@ -21,6 +21,7 @@ from hexdag_lab.core.machine.queues.ratings import may_rate
 from hexdag_lab.core.machine.queues.retries import refusal_to_retry
 from hexdag_lab.core.machine.queues.table import queue_of
 from hexdag_lab.core.runs.ratings import CaseCheck
+from hexdag_lab.lab.tracebacks import with_cell_names
 from hexdag_lab.runtime.publish.cases import MAX_SHOWN as MAX_LOADED
 from hexdag_lab.runtime.publish.cases import Case, CaseList
 from hexdag_lab.runtime.publish.item_cells import ABSENT, leaves
@@ -323,4 +324,5 @@ def _state_in(case: Case, stage: str) -> str:
 def _failure(case: Case) -> ItemFailure | None:
     if case.error is None:
         return None
-    return {"error": safe(shortened(case.error, MAX_ERROR)), "trace": safe(dedent(case.trace)[-MAX_ERROR:])}
+    trace = dedent(with_cell_names(case.trace))
+    return {"error": safe(shortened(case.error, MAX_ERROR)), "trace": safe(trace[-MAX_ERROR:])}

@@ -7,6 +7,7 @@ from typing import Any
 
 from hexdag_lab.core.runs.items import ItemRow
 from hexdag_lab.core.runs.run import NodeRecord, NodeState
+from hexdag_lab.lab.tracebacks import with_cell_names
 from hexdag_lab.runtime.publish.item_list import ItemList
 
 from . import wording
@@ -54,7 +55,7 @@ def whole_failure(row: ItemRow, most: int) -> ItemFailure | None:
     if not row.error:
         return None
     error = row.error
-    trace = dedent(row.trace)
+    trace = dedent(with_cell_names(row.trace))
     if len(error) > most:
         error = f"{error[:most]}…"
     if len(trace) > most:

@@ -29,6 +29,7 @@ from hexdag_lab.core.runs.items import ItemRecord
 from hexdag_lab.core.runs.metrics import NodeMetrics, rankings
 from hexdag_lab.core.runs.plan import why_no_note
 from hexdag_lab.core.runs.run import NodeState
+from hexdag_lab.lab.tracebacks import with_cell_names
 from hexdag_lab.runtime.publish.node_output import Line
 from hexdag_lab.runtime.publish.replay_notes import end_of_replay
 from hexdag_lab.runtime.publish.run_view import RunView, settings_of
@@ -169,7 +170,7 @@ def failure_of(state: RunState, name: str) -> dict[str, str] | None:
     found = state.nodes[name].failure
     if found is None or state.nodes[name].state is NodeState.SUCCEEDED:
         return None
-    trace = dedent(found.trace[-LONGEST_TRACE:]).splitlines()
+    trace = dedent(with_cell_names(found.trace)[-LONGEST_TRACE:]).splitlines()
     return {"error": wording.clean(str(found), 1000), "trace": "\n".join(wording.plain(line) for line in trace)}
 
 

@@ -33,6 +33,7 @@ from hexdag_lab.core.runs.metrics import NodeMetrics, directed_objective, object
 from hexdag_lab.core.runs.question import Question
 from hexdag_lab.core.runs.run import SETTLED, NodeRecord, NodeState, RunStatus
 from hexdag_lab.core.votes.agent import Role
+from hexdag_lab.lab.tracebacks import with_cell_names
 from hexdag_lab.runtime.publish.node_output import Line
 from hexdag_lab.runtime.publish.receipts import VersionScore
 from hexdag_lab.runtime.publish.results_shown import Receipt, told_apart
@@ -156,7 +157,10 @@ def failures(state: RunState) -> list[dict[str, str]]:
     """The failed nodes with their errors, a few of them."""
     failed = sorted(name for name, rec in state.nodes.items() if rec.state is NodeState.FAILED)[:5]
     found = [(name, state.nodes[name].failure) for name in failed]
-    return [{"node": name, "error": str(why or ""), "trace": why.trace if why else ""} for name, why in found]
+    return [
+        {"node": name, "error": str(why or ""), "trace": with_cell_names(why.trace) if why else ""}
+        for name, why in found
+    ]
 
 
 def _failed_answers(state: RunState) -> list[dict[str, str]]:
