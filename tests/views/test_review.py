@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import shlex
+import sys
 from collections.abc import Iterator
+from importlib import import_module
 from typing import Any
 
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.cli.main import main
 from hexdag_lab.core.machine.explain.needed import Needed
 from hexdag_lab.core.runs.sandbox import UNCONFINED
 from hexdag_lab.core.votes.policy import Opinion, Verdict, joined, progress_of, waiting_for
@@ -167,3 +171,45 @@ def test_an_address_without_a_proposal_says_so(strict_lab: hx.Lab, id_: str, why
     page = review(strict_lab, id_)
     assert page["card"] is None
     assert why in page["error"]
+
+
+def test_one_yes_that_meets_several_nested_rules_is_named_once(strict_lab: hx.Lab) -> None:
+    run = started(strict_lab, hx.Owners({"report": "lea"}) & hx.OwnerDecides())
+    p = run.rewrite("report", CODE, by="claude")
+    p.vote("dana", "approve")
+    p.vote("lea", "approve")
+    assert card(run, p)["why"] == "lea approved; dana approved"
+
+
+SCRIPT = "import hexdag_lab as hx\n\n\n@hx.node\ndef total(n=3):\n    return n\n\n\ndag = hx.Dag.of(total)\n"
+
+
+@pytest.mark.parametrize(
+    ("store", "has_file", "is_advised"),
+    [
+        pytest.param("sqlite:///.hexdag/lab.db", True, True, marks=pytest.mark.slow),
+        pytest.param("sqlite:///other lab.db", True, True, marks=pytest.mark.slow),
+        ("sqlite:///.hexdag/lab.db", False, False),
+        ("memory://", True, False),
+    ],
+)
+def test_a_pull_is_advised_only_as_a_command_that_works(store, has_file, is_advised, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.delenv("HEXDAG_STORE", raising=False)
+    monkeypatch.syspath_prepend(tmp_path)
+    script = tmp_path / "advised_sums.py"
+    script.write_text(SCRIPT)
+    try:
+        with hx.Lab(pool="inline", store=store, owner="dana") as lab:
+            run = lab.start(import_module("advised_sums").dag)
+            p = run.set_params("total", {"n": 552})
+            run.wait(30)
+            if not has_file:
+                script.unlink()
+            command = review(lab, p.id)["pull"]
+    finally:
+        del sys.modules["advised_sums"]
+    assert bool(command) is is_advised
+    if is_advised:
+        assert main(shlex.split(command)[1:]) == 0
+        assert "552" in script.read_text()

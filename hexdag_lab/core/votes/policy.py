@@ -289,9 +289,15 @@ class Either(_Combined):
 def joined(verdict: Verdict, opinions: list[Opinion], word: str = "; ") -> Opinion:
     """Merge opinions with the same verdict."""
     needs = tuple(sorted({name for o in opinions for name in o.needs}))
-    text = word.join(dict.fromkeys(o.text for o in opinions if o.text))
-    progress = word.join(dict.fromkeys(filter(None, map(progress_of, opinions))))
+    text = _each_once([o.text for o in opinions], word)
+    progress = _each_once([progress_of(o) for o in opinions], word)
     return with_progress(Opinion(verdict, text, needs, any(o.expired for o in opinions)), progress)
+
+
+def _each_once(texts: list[str], word: str) -> str:
+    """Join texts without repeating a clause. Those of nested policies have been joined before."""
+    clauses = [clause for text in texts for clause in text.split(word) if clause]
+    return word.join(dict.fromkeys(clauses))
 
 
 @record

@@ -553,7 +553,8 @@ class ReviewData(TypedDict):
     """The page *Review*. Without a card, `error` says why. `next` is a proposal that has taken its place.
 
     `markdown` is the text of a pull request, before and after the card's `source`. Without a second part, the first is
-    whole. `colleague` is the viewer's name, unless the viewer owns the run."""
+    whole. `colleague` is the viewer's name, unless the viewer owns the run. `pull` is the command that writes
+    the applied change into the owner's file, if there is one."""
 
     card: CardData | None
     error: str
@@ -568,3 +569,4 @@ class ReviewData(TypedDict):
     may_request_review: bool
     choices: NotRequired[ChoicesData | None]
     colleague: str
+    pull: NotRequired[str]

@@ -3,17 +3,22 @@
 from __future__ import annotations
 
 import secrets
+import shlex
 import time
 from collections.abc import Callable, Sequence
+from pathlib import Path
 from typing import cast
 
 from hexdag_lab.core.base.errors import HexdagError, StoreUnavailable
+from hexdag_lab.core.base.urls import without_password
 from hexdag_lab.core.machine.proposals.tool_voters import latest_request
-from hexdag_lab.core.proposals.proposal import run_of
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal, run_of
 from hexdag_lab.core.studies.terms import parent_of
 from hexdag_lab.lab import Run
+from hexdag_lab.lab.connection.paths import address_of
 from hexdag_lab.lab.file_support import file_support
-from hexdag_lab.lab.lab import connection_of, study_ids
+from hexdag_lab.lab.lab import DEFAULT_STORE, connection_of, study_ids
 from hexdag_lab.lab.run_index import RunRow
 from hexdag_lab.views.model.changed_rows import add_row_texts
 from hexdag_lab.views.model.messages import BoardRequest, ExperimentRequest, ToPage
@@ -30,6 +35,15 @@ from .run_screen import receipt_of
 from .user_session import UserSession, study_named
 
 MOST_STUDIES = 200
+
+
+def _script_behind(state: RunState, proposal: Proposal) -> str:
+    """Return the Python file that lacks an applied change, or "". A notebook offers a change below its cells."""
+    change = proposal.changeset
+    if proposal.follows or proposal.is_answer or not (change.nodes or change.edges):
+        return ""
+    file = Path(state.defined_in)
+    return state.defined_in if file.suffix == ".py" and file.is_file() else ""
 
 
 class ReviewPages:
@@ -69,6 +83,8 @@ class ReviewPages:
         found = review_data(state, proposal, time.time(), self._user.viewer, renewal=renewal, tried=tried)
         if (card := found["card"]) is not None and card["version"]:
             card["receipt"] = receipt_of(run, cast(dict[str, object], card))
+            if self._user.viewer == state.owner:
+                found["pull"] = self._pull_command(run, card["file"] or _script_behind(state, proposal))
         self._item_previews.add_to([card] if card else [], lambda _: run.view)
         self._trials.add_to([card] if card else [], lambda _: run.view, is_review=True)
         if proposal.evidence is not None and proposal.evidence.is_of_file and not proposal.terminal:
@@ -76,6 +92,16 @@ class ReviewPages:
             answers = file_support().answers_for(connection_of(self._user.lab), state) if is_asked else {}
             found["choices"] = choices_data(proposal, answers, may_choose=self._user.viewer == state.owner)
         return found
+
+    def _pull_command(self, run: Run, file: str) -> str:
+        """Return the command that writes a run's changes into a file; empty if no command could."""
+        store = connection_of(self._user.lab).address
+        if not file or not store:  # no other process can open a lab in memory
+            return ""
+        words = ["hexdag-lab", "pull", run.id, file]
+        if store != address_of(DEFAULT_STORE):
+            words += ["--store", without_password(store)]
+        return shlex.join(words)
 
     def only_review(self, rows: Sequence[RunRow]) -> str:
         """Return what a colleague has come for: a study's proposal or a fix, if nothing else is open; else ""."""

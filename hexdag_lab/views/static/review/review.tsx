@@ -201,7 +201,7 @@ function Proposal({ card, data, acts, to }: ProposalProps) {
         ) : (
           <>
             <p class="outlook" role="status">
-              <Outcome card={card} mayPull={!card.file || !data.colleague} />{" "}
+              <Outcome card={card} pull={data.pull} />{" "}
               {data.next && ["Continued in ", <Link act={review(data.next)}>{data.next}</Link>]}
             </p>
             {mayProposeAgain(card) && !data.next && <ProposeAgain card={card} deciding={deciding} />}
@@ -299,7 +299,7 @@ function repeatsChange({ reason, heading, steps = [] }: CardData): boolean {
   return reason.toLowerCase() === heading.toLowerCase() || texts.some(({ value }) => value.trim() === reason);
 }
 
-function Outcome({ card, mayPull }: { card: CardData; mayPull: boolean }) {
+function Outcome({ card, pull }: { card: CardData; pull: string | undefined }) {
   const { applied } = useContext(Host);
   if (applied && card.state === "APPLIED") return <>{applied}</>;
   return (
@@ -310,12 +310,9 @@ function Outcome({ card, mayPull }: { card: CardData; mayPull: boolean }) {
         {card.version !== null && !card.file && ` as v${card.version}`}.
       </b>{" "}
       <span class="dim">{card.receipt || card.why}</span>
-      {card.version !== null && mayPull && (
+      {pull && (
         <span class="pull">
-          To write it into your file:{" "}
-          <code>
-            hexdag-lab pull {card.run} {card.file || "FILE"}
-          </code>
+          To write it into your file: <code>{pull}</code>
         </span>
       )}
     </>
