@@ -618,7 +618,6 @@ class RuleWritten(Event):
     source: str
     line: str
     by: str
-    text: str | None = field(default=None, kw_only=True)  #: the run's rules with that line; None in release 0.12
 
 
 @record

@@ -4,6 +4,9 @@ A node runs after its cell has ended. From then on a kernel can replace the cell
 it add any. So a cell ends with a few empty outputs, which are filled later, and are saved with the notebook like any
 others. Outputs beyond them are joined as HTML. Charts cannot be joined: for them, outputs are added after all, as
 JupyterLab allows. nbclient does not, so there a cell that may draw charts gets enough outputs from the start.
+
+After a reload of its page, JupyterLab no longer knows which output an update is for. So each output has its place in
+its metadata, by which our extension finds it: see `extensions/jupyterlab/src/saved_lines.ts`.
 """
 
 from __future__ import annotations
@@ -15,6 +18,7 @@ import time
 from collections import deque
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
+from weakref import WeakSet
 
 from IPython.display import DisplayHandle
 
@@ -43,6 +47,7 @@ MOST_NODES = 12  #: a cell with more nodes shows one line for each
 SHORT = 200  #: characters of a result in such a line
 MAX_PLAIN_EDITS = 20  #: cells without nodes whose changed actions may still be to come
 INTERVAL = 0.1  #: seconds for which changes are collected
+REOPENED = "hexdag_lab.reopened"  #: the comm that a page opens to get all outputs again
 EMPTY = Bundle({"text/plain": ""})
 #: Without its kernel, JupyterLab says "model not found" in place of the table. This output hides that.
 _BELOW_TABLE = Bundle(
@@ -81,11 +86,13 @@ class _CellOutputs:
 
     Attributes:
         request: The message that asked for the execution.
+        key: Names this execution in the saved notebook; empty if no page can come back to it.
         sent: What each output shows.
         unsure: The places that were sent while perhaps no cell ran.
     """
 
     request: dict[str, Any]
+    key: str
     areas: list[_Area] = field(default_factory=list)
     handles: list[DisplayHandle] = field(default_factory=list)
     sent: list[Bundle] = field(default_factory=list)
@@ -94,6 +101,16 @@ class _CellOutputs:
     @property
     def shown(self) -> list[Bundle]:
         return [bundle for area in self.areas for bundle in area.shown]
+
+    def metadata(self, place: int, bundle: Bundle) -> dict[str, Any]:
+        metadata = dict(bundle.metadata)
+        if self.key:
+            metadata["hexdag_lab"] = {"execution": self.key, "place": place}
+        return metadata
+
+    def send(self, place: int) -> None:
+        bundle = self.sent[place]
+        self.handles[place].update(dict(bundle.data), metadata=self.metadata(place, bundle), raw=True)
 
     def prepare_to_replace(self, bundle: Bundle) -> None:
         for area in self.areas:
@@ -117,6 +134,9 @@ class NodeDisplays:
         self._due = self._stopped = False
         self._stops = [graph.feed.observe(lambda event: self._redraw_soon()), graph.feed.on_log(self._redraw_soon)]
         graph.shell.events.register("pre_run_cell", self._cell_begins)
+        _following.add(self)
+        if comms := getattr(getattr(graph.shell, "kernel", None), "comm_manager", None):
+            comms.register_target(REOPENED, _on_reopened)
 
     def take_over(self, earlier: NodeDisplays) -> None:
         """Keep the outputs up to date that cells got before the run was told again to follow them."""
@@ -138,15 +158,16 @@ class NodeDisplays:
             self._unsynced.update(nodes)
             # The nodes of a sweep stay at its cell when their function is edited.
             names = [name for name in nodes if name not in self._areas or self._areas[name][0] is not nodes[name]]
-            cell = _CellOutputs(self._request())
+            has_page = in_kernel() and not self._is_headless()
+            cell = _CellOutputs(self._request(), secrets.token_hex(4) if has_page else "")
             for group in [names] if len(names) > MOST_NODES else [[name] for name in names]:
                 area = _Area(group, self._cell_began, cell, CellActions(group[0]))
                 self._areas.update({name: (nodes[name], area) for name in group})
                 cell.areas.append(area)
                 area.shown = _filled(self._bundles(self._graph.view, area), 1 + self._places(area))
-            for bundle in cell.shown:
+            for place, bundle in enumerate(cell.shown):
                 cell.handles.append(handle := DisplayHandle())
-                handle.display(dict(bundle.data), metadata=dict(bundle.metadata), raw=True)
+                handle.display(dict(bundle.data), metadata=cell.metadata(place, bundle), raw=True)
             cell.sent = cell.shown
             self._edits.append((self._before_cell, cell))
             self._redraw(in_cell=True)
@@ -178,8 +199,20 @@ class NodeDisplays:
             cell.areas.append(area)
             self._plain_edits.append(area)
 
+    def send_again(self) -> None:
+        """Send all outputs to a page that has only those of the saved notebook."""
+        with self._lock:
+            for cell in dict.fromkeys(area.cell for area in self._followed_areas()):
+                for place in range(len(cell.sent)):
+                    cell.send(place)
+
+    def _followed_areas(self) -> list[_Area]:
+        of_nodes = [area for _, area in self._areas.values()]
+        return list(dict.fromkeys([*of_nodes, *self._plain_edits]))
+
     def stop(self) -> None:
         """Show the run a last time."""
+        _following.discard(self)
         for stop in self._stops:
             stop()
         self._graph.shell.events.unregister("pre_run_cell", self._cell_begins)
@@ -226,8 +259,7 @@ class NodeDisplays:
             return
         view = self._graph.view
         repeat = in_cell and self._is_headless()  # nbclient drops the updates that arrive between two cells
-        areas = dict.fromkeys(area for _, area in self._areas.values())
-        areas.update(dict.fromkeys(self._plain_edits))
+        areas = self._followed_areas()
         for area in areas:
             area.shown = _filled(self._bundles(view, area), len(area.shown))
         for cell in dict.fromkeys(area.cell for area in areas):
@@ -235,16 +267,15 @@ class NodeDisplays:
             changed = {place for place, bundle in enumerate(before) if bundle != cell.sent[place]}
             for place in sorted(changed | cell.unsure if repeat else changed):
                 cell.prepare_to_replace(before[place])
-                data, metadata = cell.sent[place]
-                cell.handles[place].update(dict(data), metadata=dict(metadata), raw=True)
+                cell.send(place)
             for bundle in cell.sent[len(before) :]:
                 self._add(cell, bundle)
             cell.unsure = set() if in_cell else cell.unsure | changed
 
     def _add(self, cell: _CellOutputs, bundle: Bundle) -> None:
         """Add an output to a cell that has ended. `display` would add it to the cell that runs now."""
+        content = {"data": dict(bundle.data), "metadata": cell.metadata(len(cell.handles), bundle)}
         cell.handles.append(handle := DisplayHandle())
-        content = {"data": dict(bundle.data), "metadata": dict(bundle.metadata)}
         content["transient"] = {"display_id": handle.display_id}
         publisher: Any = self._graph.shell.display_pub
         publisher.session.send(publisher.pub_socket, "display_data", content, cell.request, ident=publisher.topic)
@@ -342,6 +373,15 @@ class NodeDisplays:
         rec = view.state.nodes.get(name)
         said = "" if rec is None else str(rec.failure) if mark == "✗" else view.result_preview(name).text
         return mark, name, f"{words}: {said[:SHORT]}" if said else words
+
+
+_following: WeakSet[NodeDisplays] = WeakSet()
+
+
+def _on_reopened(comm: Any, _message: object) -> None:
+    for displays in list(_following):
+        displays.send_again()
+    comm.close()
 
 
 def _requests_widget(graph: LiveGraph, node: str) -> list[Bundle]:

@@ -1236,6 +1236,7 @@ export interface SearchHit {
   title: string;
   agent: string;
   state: "waiting" | "working" | "proposed" | "done" | "failed" | "skipped";
+  mark: string;
   snippet: [string, string, string];
 }
 /**
@@ -1658,6 +1659,7 @@ export interface ListedRun {
  * What only a run's journal says. `seconds` is the time that it has run, without the time at rest.
  */
 export interface RunFacts {
+  goal: string;
   objective: RunObjective | null;
   seconds: number;
   waits: RunWaits[];
@@ -1811,7 +1813,8 @@ export interface DraftFailure {
  * The page *Review*. Without a card, `error` says why. `next` is a proposal that has taken its place.
  *
  * `markdown` is the text of a pull request, before and after the card's `source`. Without a second part, the first is
- * whole. `colleague` is the viewer's name, unless the viewer owns the run.
+ * whole. `colleague` is the viewer's name, unless the viewer owns the run. `pull` is the command that writes
+ * the applied change into the owner's file, if there is one.
  */
 export interface ReviewData {
   card: CardData | null;
@@ -1827,6 +1830,7 @@ export interface ReviewData {
   may_request_review: boolean;
   choices?: ChoicesData | null;
   colleague: string;
+  pull?: string;
 }
 /**
  * A proposal as one viewer may see it. Times are in unix seconds, and no text is markup.

@@ -5,6 +5,7 @@ import type { ResultsData } from "../run/results.tsx";
 
 export const INTERRUPTED = "Interrupted";
 const WAS_INTERRUPTED = "was interrupted";
+const NO_KERNEL = "You cannot decide here, because the kernel of this cell has stopped.";
 const SAVED = "Your vote is saved";
 
 /** `isGone`: the kernel behind this screen has stopped, so all that it has sent is of the past. */
@@ -19,9 +20,25 @@ export function asItStands(parts: ShownParts, isGone: boolean): ShownParts {
   if (node?.["state"] === "RUNNING" && (isGone || parts.is_orphaned))
     shown.node = { ...shown.node, state: "INTERRUPTED" };
   if (!isGone) return shown;
+  Object.assign(shown, withoutButtons(shown));
   if (cell?.step) shown.study_cell = { ...cell, step: "", ...(cell.waves && { waves: halted(cell.waves) }) };
   if (file?.is_running) shown.file_waves = { ...file, state: INTERRUPTED, cells: halted(file.cells) };
   return shown;
+}
+
+/** Nothing hears a click any more, so the screen is that of somebody who may only look. */
+function withoutButtons({ me, decisions, questions, decide, review }: ShownParts): ShownParts {
+  const barred = <T extends object>(card: T): T => ({ ...card, barred: NO_KERNEL });
+  const changed: ShownParts = {};
+  if (me) changed.me = { ...me, name: "" };
+  if (decisions) changed.decisions = decisions.map(barred);
+  if (questions) changed.questions = questions.map(barred);
+  if (review?.card) changed.review = { ...review, card: barred(review.card), may_request_review: false };
+  if (decide) {
+    const lists = ["cards", "questions", "expired"].map((key) => [key, (decide[key] as object[]).map(barred)] as const);
+    changed.decide = { ...decide, ...Object.fromEntries(lists), alike: [] };
+  }
+  return changed;
 }
 
 /** The parts that name a member or a task at work. */
