@@ -22,14 +22,25 @@ from .kernel import run_variable
 from .notes import with_note
 from .proposal import submit
 from .results import awaited_result
+from .unsupported import unsupported_numbers
 
 
-def words_of(state: RunState, name: str, result: Any) -> str:
-    """Return the words with which an agent has answered a node that has this result. Old ones say that they are."""
+def explanation_of(view: RunView, name: str, result: Any) -> str:
+    """Return an agent's words for a node that has this result. If they may be wrong, a first sentence says why."""
+    state = view.state
+    words = _words_of(state, name, result)
+    if state.dag.nodes[name].answer is not None and (cause := why_words_are_stale(state, name)):
+        return f"These words were written for {cause}, and may not fit the present result.\n\n{words}"
+    if numbers := unsupported_numbers(view, name):
+        # Semicolons, because the numbers may have commas.
+        subject = "This number is" if len(numbers) == 1 else "These numbers are"
+        return f"{subject} not in the result, and may be wrong: {'; '.join(numbers)}.\n\n{words}"
+    return words
+
+
+def _words_of(state: RunState, name: str, result: Any) -> str:
     spec = state.dag.nodes[name]
     if spec.answer is not None:
-        if cause := why_words_are_stale(state, name):
-            return f"These words were written for {cause}, and may not fit the present result.\n\n{spec.answer.words}"
         return spec.answer.words
     if spec.agent is not None and isinstance(result, str):
         return result

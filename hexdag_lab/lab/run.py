@@ -464,7 +464,8 @@ class Run:
         """Return the words with which an agent that computes has answered a node.
 
         New data runs only the answer's code. So if the words were written for other inputs, other code or another
-        result, they begin with a sentence that says so. In a cell of a followed notebook, this waits for the node.
+        result, they begin with a sentence that says so. So do words with a number that is not in the result: see
+        `unsupported`. In a cell of a followed notebook, this waits for the node.
 
         Args:
             node: The node's name or function.
@@ -489,7 +490,7 @@ class Run:
         name = self._known(node)
         result = self.result(name)
         self._connection.keep_results_of(self.id)  # only a stored input has the digest that tells whether it is equal
-        return answer_api.words_of(self.state, name, result)
+        return answer_api.explanation_of(self.view, name, result)
 
     def assumptions(self, node: NodeRef, *, timeout: float | None = None) -> dict[str, reading_api.Assumption]:
         """Return what a node's answer assumes, by name, with the result that each option gives.

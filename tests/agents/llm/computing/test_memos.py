@@ -45,9 +45,22 @@ def test_a_memo_is_told_once_and_then_marked_for_its_reviewer(lab, serve, analys
     assert writer.asked[1].prompt.count("1.9 million") > writer.asked[1].prompt.count(INVENTED)
     assert reviewer.asked[-1].prompt.count("1.9 million") == 2
     assert (run.unsupported("memo"), run.unsupported("total")) == (["1.9 million"], [])
+    assert run.explanation("memo") == f"This number is not in the result, and may be wrong: 1.9 million.\n\n{INVENTED}"
+    assert run.explanation("total") == "612 units."
     assert "gets the words of writer" in str(run.story("memo"))
     finding = finding_of(run.view, "memo")
     assert (finding["remarks"], [review["voter"] for review in finding["reviews"]]) == ([], ["reviewer"])
+
+
+def test_an_explanation_begins_with_the_numbers_that_are_not_in_the_result(lab, serve):
+    words = "We sold 4,870 units, or 612 without the 1,300 returns."
+    add_analyst(lab, serve, python(TOTAL), words)
+    add_writer(lab, serve, TRUE)
+    run = start(lab)
+    run.wait(30)
+    assert (
+        run.explanation("total") == f"These numbers are not in the result, and may be wrong: 4,870; 1,300.\n\n{words}"
+    )
 
 
 @WRITERS
