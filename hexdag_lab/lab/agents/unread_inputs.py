@@ -6,8 +6,10 @@ from functools import partial
 
 from hexdag_lab.core.dag.tasks import is_task
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.runs.inputs import taken
+from hexdag_lab.core.proposals.proposal import ProposalState
+from hexdag_lab.core.votes.ballot import Choice
 from hexdag_lab.runtime.publish.run_view import RunView, read_input
+lazy from hexdag_lab.core.machine.explain.task_alerts import is_plan, unread_inputs
 
 
 def unread_input_warnings(view: RunView) -> list[str]:
@@ -16,28 +18,30 @@ def unread_input_warnings(view: RunView) -> list[str]:
     planners = sorted(seat.id for seat in state.seats.values() if seat.plans)
     if not (state.inputs and state.resting and planners and state.discussion.turns):
         return []
-    if not any(is_task(entry.spec) for entry in state.dag.entries.values()):
+    if not any(is_task(entry.spec) for entry in state.dag.entries.values()) or _has_person_approved_plan(state):
         return []
     from hexdag_lab.agents.prompts.run_inputs import MAX_SMALL, DescribedInputs  # most runs need nothing of prompts
 
     inputs = DescribedInputs(state.inputs, partial(read_input, view), loads_large=False)
-    unread = sorted(state.inputs.keys() - _read_inputs(state))
     warnings = []
-    for name in unread:
+    for name in unread_inputs(state, state.dag):
         if not inputs[name].is_whole:
             is_checked = state.inputs[name].size <= MAX_SMALL  # a large one is not loaded for a warning
             warnings.append(_warning(name, planners[0], inputs[name].withheld if is_checked else ""))
     return warnings
 
 
-def _read_inputs(state: RunState) -> set[str]:
-    """Return the inputs that a node of any version takes, and those that an agent has in its `reads`."""
-    names = {name for seat in state.seats.values() for name in seat.reads}
-    for version in reversed(state.versions):
-        if names.issuperset(state.inputs):
-            break
-        names.update(name for entry in version.dag.entries.values() for name in taken(entry, version.inputs))
-    return names
+def _has_person_approved_plan(state: RunState) -> bool:
+    """Whether a person has said yes to a plan for the present inputs. Its card has named the unread ones."""
+    people = {seat.id for seat in state.seats.values() if seat.human}
+    for proposal in state.proposals.values():
+        if proposal.state is not ProposalState.APPLIED or not is_plan(state, proposal):
+            continue
+        approvers = {ballot.voter for ballot in proposal.ballots if ballot.choice is Choice.APPROVE and ballot.present}
+        known_inputs = state.versions[proposal.checked - 1].inputs
+        if approvers & people and known_inputs.keys() >= state.inputs.keys():
+            return True
+    return False
 
 
 def _warning(name: str, planner: str, withheld: str) -> str:

@@ -219,6 +219,32 @@ def test_an_unread_input_gets_one_warning_whose_advice_works(lab, serve):
     assert run.wait(PATIENCE)["count"]["contract"] == CONTRACT
 
 
+@pytest.mark.filterwarnings("error::UserWarning")
+@pytest.mark.parametrize(
+    ("given", "headline"),
+    [((), "No task gets the inputs prices and sales."), (("sales",), "No task gets the input prices.")],
+)
+def test_a_plans_card_names_the_inputs_that_no_task_gets_and_a_yes_settles_that(solo, given, headline):
+    planner = hx.Agent("planner", plans=True, reply=lambda turn, context: context.change().add_node(count(*given)))
+    solo.add_agent(planner)
+    run = solo.start(goal="Count", inputs={"sales": CONTRACT, "prices": CONTRACT})
+    (proposal,) = run.wait_for_inbox(PATIENCE)
+    assert headline in proposal.to_markdown()
+    proposal.vote("dana", "approve")
+    run.wait(PATIENCE)
+
+
+@NEEDS_MODELS
+@pytest.mark.filterwarnings("ignore:.*has read the input")
+@pytest.mark.parametrize(("given", "is_named"), [([], True), (["sales"], False)])
+def test_a_plans_voter_is_told_of_them_too(lab, serve, given, is_named):
+    add_planner(lab, serve, plan(add("analyst", "new1", "Count", after=given)))
+    critic = serve({"reason": "fine", "decision": "approve"})
+    lab.add_agent(model_agent("critic", critic, votes=True))
+    lab.start(goal="Count", inputs={"sales": CONTRACT}).wait(PATIENCE)
+    assert ("No task gets the input sales" in critic.asked[0].prompt) is is_named
+
+
 @NEEDS_MODELS
 def test_a_revision_is_shown_its_task_as_the_step_that_made_it(lab, serve):
     step = add("analyst", "new1", "Count", after=["sales"])

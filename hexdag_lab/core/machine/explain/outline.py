@@ -31,7 +31,7 @@ from .outcome import outcome_alert
 from .repeat_alert import repeat_alert
 from .review import ObjectiveNote, objective_note
 from .standing import rival_notes, standing, thread_lines
-from .task_alerts import hidden_result_alert, unasked_action_alert
+from .task_alerts import hidden_result_alert, unasked_action_alert, unread_input_alert
 from .undoing import undo_alert
 
 #: The rules for alerts, the most urgent first. Each returns None for a proposal that it has nothing to say about.
@@ -42,6 +42,7 @@ ALERTS: tuple[Callable[[RunState, Proposal], Alert | None], ...] = (
     answer_alert,
     hidden_result_alert,
     unasked_action_alert,
+    unread_input_alert,
     rules_alert,
     undo_alert,
     listening_alert,
