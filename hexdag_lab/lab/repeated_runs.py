@@ -35,11 +35,19 @@ def warn_of_same_goal(connection: Connection, goal: str, inputs: Mapping[str, Va
     for start in connection.run(_starts_by_earlier_labs(connection)):
         is_same_kind = (start.dry_run is not None) == is_dry_run  # a real run after a dry one repeats nothing
         if is_same_kind and start.goal == goal and inputs_digest(start.inputs) == inputs_digest(inputs):
+            # A script that repeats a finished job is a recurring one, such as a nightly report.
+            if current_shell() is None and connection.run(_has_succeeded(connection.store, start.run)):
+                return
             text = f"{start.run} has the same goal and inputs, and this new run will do and pay for that work again"
             call = f"lab.live({start.run!r}, goal=…)" if current_shell() else f"lab.attach({start.run!r})"
             fix = f"To go on with {start.run}, call {call} instead"
             warnings.warn(f"{text}. {fix}; to repeat it on purpose, pass a run_id=", stacklevel=3)
             return
+
+
+async def _has_succeeded(store: Store, run: str) -> bool:
+    summary = await store.get(store_schema.summary(run))
+    return summary is not None and json.loads(summary.data)["status"] == RunStatus.SUCCEEDED
 
 
 async def _starts_by_earlier_labs(connection: Connection) -> list[RunStarted]:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from reprlib import Repr
 from typing import Any
 
@@ -18,13 +17,6 @@ _MASKED = MaskedRepr()
 for _each in (_SHORT, _MASKED):
     _each.maxstring = _each.maxother = MAX_PART
     _each.maxlevel = 3
-_LEFT_OUT = re.compile(r"(, |[\[{(])\.\.\.[,\]})]|\d{17}\.\.\.\d")  # as reprlib and NumPy mark it
-
-
-def is_cut(text: str, most: int) -> bool:
-    """Whether a `value_text` lacks a part of its value."""
-    is_full = len(text) >= most
-    return (is_full and (text.endswith("…") or "..." in text)) or _LEFT_OUT.search(text) is not None
 
 
 def value_text(value: Any, most: int) -> str:

@@ -33,8 +33,7 @@ def test_a_failed_map_names_the_way_to_its_whole_results(lab):
     assert frame["state"].to_dict() == {("a", 1): "done", "b": "failed"}
     assert frame["item"].tolist() == [4, 0]
     assert frame["seconds"].notna().all()
-    with pytest.warns(UserWarning, match="to_pandas"):
-        items.table()
+    assert len(items.table()["result"][0]) < len("word " * 100)
 
 
 def test_results_can_be_read_while_a_map_runs_and_after_a_cancel(lab, book):

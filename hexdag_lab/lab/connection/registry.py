@@ -28,6 +28,7 @@ LOCK = threading.RLock()  #: held while a lab is looked up, opened and added, so
 _LIVE: dict[str, AbstractContextManager[object]] = {}
 _PARENTS: list[object] = []  # kept, because their finalizers would remove the parent's files
 _REGISTERED: list[bool] = []
+_ONLY_FOR_SPEED = frozenset({"workers", "threads", "grouping"})  # no result depends on them
 ENDING = threading.Event()  #: set when the end of the process closes the labs
 
 
@@ -61,7 +62,10 @@ def warn_of_ignored(given: Mapping[str, Any], opened: Mapping[str, Any], functio
     """Warn the caller of `function` of arguments that an open lab cannot take, because it was opened with others.
     Arguments with their default values are ignored."""
     usual = signature(function).parameters
-    ignored = [_shown(name, value) for name, value in given.items() if value not in (usual[name].default, opened[name])]
+    settings = {name: value for name, value in given.items() if name not in _ONLY_FOR_SPEED}
+    ignored = [
+        _shown(name, value) for name, value in settings.items() if value not in (usual[name].default, opened[name])
+    ]
     if ignored:
         text = f"this lab is already open in this process, and keeps its settings: {', '.join(ignored)} is ignored"
         warnings.warn(f"{text}; to change them, call lab.close() first, then hx.Lab(…)", stacklevel=3)

@@ -5,7 +5,6 @@ A map can have 100,000 items. So the reader reads each batch once, and the list 
 
 from __future__ import annotations
 
-import warnings
 from bisect import bisect_right
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from itertools import islice
@@ -18,9 +17,6 @@ from hexdag_lab.core.runs.items import ItemIds, ItemRow, ItemState
 from hexdag_lab.core.runs.run import NodeRecord, NodeState
 from hexdag_lab.core.runs.steps import StepPlace
 from hexdag_lab.core.runs.value import ValueRef
-from hexdag_lab.serialization.item_keys import MAX_LABEL
-from hexdag_lab.serialization.value_text import is_cut
-from hexdag_lab.worker.maps.outcomes import MAX_TEXT
 
 from .item_frames import import_pandas
 
@@ -118,15 +114,14 @@ class ItemList(Sequence[ItemRow]):
         return self._values.to_pandas(self)
 
     def table(self) -> Any:
-        """Return a pandas DataFrame with the previews of each item, indexed by its position. It warns if any is cut.
+        """Return a pandas DataFrame with the previews of each item, indexed by its position.
+
+        Long values are cut; `to_pandas` has them whole.
 
         Raises:
             HexdagError: If pandas is not installed.
         """
-        rows = list(self)
-        if any(is_cut(row.item, MAX_LABEL) or is_cut(row.result, MAX_TEXT) for row in rows):
-            warnings.warn(f".table() has cut long values of {self.node}; .to_pandas() has them whole", stacklevel=2)
-        return import_pandas().DataFrame(rows, columns=ItemRow._fields).set_index("position")
+        return import_pandas().DataFrame(list(self), columns=ItemRow._fields).set_index("position")
 
     def __repr__(self) -> str:
         if self._rec.items.total is None and self._rec.state is NodeState.SUCCEEDED:

@@ -16,7 +16,7 @@ def lab_options(url):
 
 @pytest.mark.parametrize("again", [
     {}, {"workers": 2}, {"pool": "inline", "workers": 2, "owner": "dana"}, {"owner": hx.HumanAgent("dana")},
-    {"policy": "pair"}, {"catalog": hx.Catalog()}, {"leader": True},
+    {"policy": "pair"}, {"catalog": hx.Catalog()}, {"leader": True}, {"workers": 3, "threads": 2}, {"grouping": False},
 ], ids=lambda again: ", ".join(again) or "nothing")  # fmt: skip
 def test_what_it_has_or_can_take_needs_no_word(lab, url, again):
     with warnings.catch_warnings(action="error"):
@@ -24,13 +24,11 @@ def test_what_it_has_or_can_take_needs_no_word(lab, url, again):
 
 
 @pytest.mark.parametrize(("again", "said"), [
-    ({"workers": 3}, "workers=3 is ignored; to change them, call lab.close() first"),
-    ({"workers": 3, "threads": 2}, "workers=3, threads=2 is ignored"),
+    ({"workers": 3, "standby": 2}, ": standby=2 is ignored; to change them, call lab.close() first"),
     ({"pool": "tcp://127.0.0.1:8786"}, "pool='tcp://127.0.0.1:8786' is ignored"),
     ({"standby": 1}, "standby=1 is ignored"),
     ({"blobs": "elsewhere"}, "blobs='elsewhere' is ignored"),
     ({"owner": "lea"}, "owner='lea' is ignored"),
-    ({"grouping": False}, "grouping=False is ignored"),
     ({"regions": {"eu": "inline"}, "region": "eu"}, "regions={'eu': 'inline'}, region='eu' is ignored"),
 ], ids=str)  # fmt: skip
 def test_what_it_does_not_take_is_named_where_it_is_written(lab, url, again, said):

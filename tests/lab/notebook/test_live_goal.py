@@ -2,6 +2,7 @@
 
 import re
 import warnings
+from contextlib import suppress
 
 import pytest
 
@@ -144,10 +145,10 @@ def test_a_repeated_goal_in_a_notebook_names_the_call_that_repeats_nothing(noteb
     assert (seen, notebook.get("len(lab.runs())")) == ([], 1)
 
 
-def warnings_of_start(lab, **options):
-    with warnings.catch_warnings(record=True) as warned:
+def warnings_of_start(lab, node=lambda: 1 / 0, **options):
+    with warnings.catch_warnings(record=True) as warned, suppress(hx.RunFailed):
         warnings.simplefilter("always")
-        lab.start(hx.Dag.of(hx.NodeSpec("one", lambda: 1)), **{"goal": "Count", "inputs": {"n": 1}, **options}).wait(30)
+        lab.start(hx.Dag.of(hx.NodeSpec("one", node)), **{"goal": "Count", "inputs": {"n": 1}, **options}).wait(30)
     return [str(warning.message) for warning in warned if warning.filename == __file__]
 
 
@@ -164,9 +165,10 @@ def warnings_of_start(lab, **options):
         ({}, {"inputs": {"n": 2}}, 0, False),
         ({"goal": None, "inputs": {}}, {"goal": None, "inputs": {}}, 0, False),
         ({"dry_run": True}, {}, 0, False),
+        ({"node": lambda: 1}, {}, 0, False),  # a nightly job
     ],
 )
-def test_start_warns_of_a_goal_that_an_earlier_lab_has_had(tmp_path, earlier, later, runs_between, is_warned):
+def test_a_script_is_warned_of_an_earlier_labs_unfinished_goal(tmp_path, earlier, later, runs_between, is_warned):
     with hx.Lab(pool="inline", store=tmp_path / "lab.db") as lab:
         assert warnings_of_start(lab, **earlier) == []
         first = lab.runs()[0].id
