@@ -156,7 +156,7 @@ def dask() -> Iterator[str]:
 
     from hexdag_lab.runtime.pools.local.cluster import OwnCluster
 
-    cluster = OwnCluster(workers=2)
+    cluster = OwnCluster(workers=2, tls=False)
     cluster.start()
     try:
         with Client(cluster.address, timeout=60, set_as_default=False) as client:

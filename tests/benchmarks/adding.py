@@ -24,8 +24,8 @@ import dask
 from distributed import Client, LocalCluster
 
 import hexdag_lab as hx
-from hexdag_lab.lab.lab import connection_of
 from tests.benchmarks.page import command, machine
+from tests.runtime.pools.own_client import client_of
 
 WORKERS, THREADS = 2, 2
 PAUSE = 0.03  #: seconds between two samples
@@ -92,7 +92,7 @@ def with_a_lab(samples: int) -> dict[str, list[float]]:
         run = lab.start(hx.Dag.of(hx.NodeSpec("waits", waits, params={"gate": str(gate)})))
         while run.nodes["waits"].state != "RUNNING":
             time.sleep(0.01)
-        with Client(connection_of(lab).client._pool.address, set_as_default=False) as client:
+        with client_of(lab) as client:
             for number in range(-WARM, samples):
                 pair = added(run, f"idle{number + WARM}"), submitted(client, f"idle{number}")
                 if number >= 0:

@@ -23,8 +23,8 @@ import psutil
 from distributed import Client
 
 import hexdag_lab as hx
-from hexdag_lab.lab.lab import connection_of
 from tests.benchmarks.cores import Row
+from tests.runtime.pools.own_client import client_of
 
 COLUMNS = 8
 
@@ -110,7 +110,7 @@ def measured(way: Callable[..., float], first: Callable[[int], Any], size: int, 
         marker = Path(home) / "marker"
         small = Chain(first, 2**20, 3, str(marker))
         ours(lab, None, small)
-        with Client(connection_of(lab).client._pool.address, set_as_default=False) as client:
+        with client_of(lab) as client:
             worker = psutil.Process(next(iter(client.run(os.getpid).values())))
             raw(lab, client, small)
             marker.touch()

@@ -21,8 +21,8 @@ from typing import Any
 from distributed import Client, get_worker
 
 import hexdag_lab as hx
-from hexdag_lab.lab.lab import connection_of
 from tests.benchmarks.page import machine
+from tests.runtime.pools.own_client import client_of
 
 GAP = 0.05  #: seconds between two notes of an idle cluster
 EACH = 40  #: notes in a turn
@@ -186,7 +186,7 @@ def table(home: Path) -> list[str]:
     before = os.getloadavg()[0]
     with hx.Lab(store=f"sqlite:///{home / 'lab.db'}", workers=2) as lab:
         lab.start(hx.Dag.of(hx.NodeSpec("warm", notes, params={"count": 2, "gap": 0.0}))).wait(60)
-        with Client(connection_of(lab).client._pool.address, set_as_default=False) as client:
+        with client_of(lab) as client:
             raw, ours = latencies(lab, client)
         rate, wrong = sustained(lab, home / "gate")
         reloads = rounds(reload_seconds, lab, home, "reload")

@@ -30,8 +30,8 @@ from typing import Annotated, Any, NamedTuple, TypedDict
 from distributed import Client, Future, LocalCluster, wait
 
 import hexdag_lab as hx
-from hexdag_lab.lab.lab import connection_of
 from tests.benchmarks.page import machine, publish
+from tests.runtime.pools.own_client import client_of
 
 WIDTH, WORKERS = 100, 2
 OURS = "hexdag_lab"
@@ -203,7 +203,7 @@ class Bed:
 
     @cached_property
     def grouped(self) -> hx.Lab:
-        return self._lab("grouped", pool=connection_of(self.plain).client._pool.address)
+        return self._lab("grouped", pool=self._stack.enter_context(client_of(self.plain)))
 
     @cached_property
     def inline(self) -> hx.Lab:
@@ -212,7 +212,7 @@ class Bed:
     @cached_property
     def client(self) -> Client:
         """Raw Dask on the lab's cluster."""
-        client = self._stack.enter_context(Client(connection_of(self.plain).client._pool.address))
+        client = self._stack.enter_context(client_of(self.plain, set_as_default=True))
         one_graph(client, wide(200))(-1)
         return client
 

@@ -181,7 +181,7 @@ def test_a_pool_can_be_closed_at_any_moment_of_its_looks_at_the_cluster(monkeypa
     moments = Random(0)
 
     async def main() -> None:
-        own = OwnCluster(1)
+        own = OwnCluster(1, tls=False)
         own.start()
         try:
             for _ in range(40):
@@ -324,7 +324,7 @@ def test_the_schedulers_port_is_reserved_before_it_listens(monkeypatch: pytest.M
 @pytest.fixture(scope="module")
 def scheduler() -> Iterator[OwnCluster]:
     """A cluster that is not the lab's own, with processes of its own."""
-    cluster = OwnCluster(2)
+    cluster = OwnCluster(2, tls=False)
     cluster.start()
     try:
         with Client(cluster.address, timeout=60, set_as_default=False) as client:
@@ -428,7 +428,7 @@ def test_blobs_that_the_workers_do_not_reach_are_not_used(scheduler: OwnCluster)
 def test_a_scheduler_that_goes_and_comes_back_at_its_address_is_found_again(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    cluster, gate, witness = OwnCluster(1), tmp_path / "gate", tmp_path / "witness"
+    cluster, gate, witness = OwnCluster(1, tls=False), tmp_path / "gate", tmp_path / "witness"
 
     def holds(gate: str, witness: str) -> int:
         ran(witness, "holds")
@@ -442,7 +442,7 @@ def test_a_scheduler_that_goes_and_comes_back_at_its_address_is_found_again(
         until(lambda: executions(witness)["holds"])
         cluster.stop()
         until(lambda: run.why("holds") == "there are no workers yet")
-        again = OwnCluster(1)
+        again = OwnCluster(1, tls=False)
         monkeypatch.setattr("hexdag_lab.runtime.pools.local.cluster._free_port", lambda _: port)
         again.start()
         try:

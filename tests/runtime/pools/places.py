@@ -4,10 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from distributed import Client
-
 import hexdag_lab as hx
-from hexdag_lab.lab.lab import connection_of
+from tests.runtime.pools.own_client import client_of
 
 
 def places(lab: hx.Lab) -> dict[str, tuple[float, ...]]:
@@ -16,6 +14,6 @@ def places(lab: hx.Lab) -> dict[str, tuple[float, ...]]:
     def look(dask_scheduler: Any) -> dict[str, tuple[float, ...]]:
         return {key: task.priority for key, task in dask_scheduler.tasks.items() if "hexdag-" in key}
 
-    with Client(connection_of(lab).client._pool.address) as client:
+    with client_of(lab) as client:
         found = client.run_on_scheduler(look)
     return {key.split("_")[-2]: priority for key, priority in found.items()}

@@ -10,13 +10,12 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from distributed import Client
 
 import hexdag_lab as hx
-from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.worker.dask import lab_worker
 from tests.runtime.kit import PATIENCE, open_gate, pass_gate, pids, ran, until
 from tests.runtime.pools.cluster_of_others import cluster
+from tests.runtime.pools.own_client import client_of
 
 pytestmark = pytest.mark.dask
 
@@ -48,7 +47,7 @@ def waiting(lab: hx.Lab) -> dict[str, int]:
         states = [task.state for key, task in dask_scheduler.tasks.items() if key.startswith("short-")]
         return {state: states.count(state) for state in set(states)}
 
-    with Client(connection_of(lab).client._pool.address) as client:
+    with client_of(lab) as client:
         found: dict[str, int] = client.run_on_scheduler(look)
     return found
 
@@ -129,7 +128,7 @@ def windows(dask_worker: Any) -> list[float]:
 @pytest.mark.slow
 def test_the_messages_of_a_worker_wait_longer_while_many_tasks_do(dask_lab: hx.Lab, tmp_path: Path) -> None:
     dask_lab.start(many(10)).wait(PATIENCE)
-    with Client(connection_of(dask_lab).client._pool.address, set_as_default=False) as client:
+    with client_of(dask_lab) as client:
         with closed(dask_lab, tmp_path / "gate"):
             client.run(listen)
             run = dask_lab.start(many(2 * lab_worker.CROWD))

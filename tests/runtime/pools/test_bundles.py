@@ -18,6 +18,7 @@ from distributed import get_worker
 import hexdag_lab as hx
 from hexdag_lab.lab.lab import connection_of
 from tests.runtime.kit import PATIENCE, executions, open_gate, pass_gate, pids, ran, until
+from tests.runtime.pools.own_client import client_of
 
 pytestmark = pytest.mark.dask
 
@@ -110,7 +111,7 @@ def test_the_first_of_a_kind_and_those_that_ask_for_something_go_alone(dask_lab:
 
 @pytest.mark.slow
 def test_a_lab_that_was_told_not_to_puts_no_nodes_together(dask_lab: hx.Lab) -> None:
-    with hx.Lab(pool=connection_of(dask_lab).client._pool.address, store="memory://", grouping=False) as other:
+    with client_of(dask_lab) as client, hx.Lab(pool=client, store="memory://", grouping=False) as other:
         other.start(front(MEASURED)).wait(PATIENCE)
         tasks = Counter(other.start(front(20)).wait(PATIENCE).values())
     assert set(tasks.values()) == {1}

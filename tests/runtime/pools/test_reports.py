@@ -7,15 +7,14 @@ from collections.abc import Iterator
 from typing import Any
 
 import pytest
-from distributed import Client
 
 import hexdag_lab as hx
 from hexdag_lab.core.base.serial import loads
-from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.worker.context import Note
 from hexdag_lab.worker.dask import outbox
 from hexdag_lab.worker.dask.tasks import _reporters
 from tests.runtime.kit import PATIENCE, until
+from tests.runtime.pools.own_client import client_of
 
 pytestmark = pytest.mark.dask
 
@@ -59,7 +58,7 @@ def chain() -> hx.Dag:
 
 @pytest.mark.slow
 def test_the_end_of_an_attempt_is_told_right_before_the_end_of_its_task(dask_lab: hx.Lab) -> None:
-    with Client(connection_of(dask_lab).client._pool.address, set_as_default=False) as client:
+    with client_of(dask_lab) as client:
         client.run(listen)
         dask_lab.start(chain()).wait(PATIENCE)
         until(lambda: str(client.run(said)).count("task-finished") == 5, "also the last task has ended")
@@ -74,7 +73,7 @@ def test_the_end_of_an_attempt_is_told_right_before_the_end_of_its_task(dask_lab
 
 @pytest.mark.slow
 def test_a_dask_without_such_a_plugin_tells_it_all_the_same(dask_lab: hx.Lab) -> None:
-    with Client(connection_of(dask_lab).client._pool.address, set_as_default=False) as client:
+    with client_of(dask_lab) as client:
         client.run(deafen)
         assert dask_lab.start(chain()).wait(PATIENCE)["n4"] == 1
 
@@ -93,5 +92,5 @@ def tell_twice(run: str, dask_worker: Any) -> list[list[str]]:
 def test_what_is_told_before_the_last_message_has_left_goes_in_it(dask_lab: hx.Lab) -> None:
     run = dask_lab.start(chain())
     run.wait(PATIENCE)
-    with Client(connection_of(dask_lab).client._pool.address, set_as_default=False) as client:
+    with client_of(dask_lab) as client:
         assert list(client.run(tell_twice, run.id).values()) == [[["one", "two"]]]

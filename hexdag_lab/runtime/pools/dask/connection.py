@@ -19,7 +19,7 @@ from typing import Any
 from hexdag_lab.blobs import FileBlobs
 from hexdag_lab.core.base.errors import HexdagError, PoolUnavailable
 from hexdag_lab.core.runs.attempt import AttemptId
-from hexdag_lab.runtime.pools.local.cluster import OwnCluster
+from hexdag_lab.runtime.pools.local.cluster import OwnCluster, own_security
 from hexdag_lab.runtime.thread import cancelled, started
 from hexdag_lab.worker.dask import connect as dask_connect
 from hexdag_lab.worker.dask import internals, scaling
@@ -104,6 +104,7 @@ class DaskConnection:
         except OSError as error:  # TimeoutError is one
             raise self._unavailable(error) from error
         self.address = own.address
+        self._security = own_security(own.certificate)
         await self._connect(BOOT_TIMEOUT)
 
     async def reopen(self) -> None:

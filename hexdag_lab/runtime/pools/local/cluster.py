@@ -6,6 +6,10 @@ dead worker is restarted, and a suspended one is killed so that its nodes can ru
 
 Its workers share the cores and the memory (`scheduler_plugins`), and import libraries ahead (`preload`).
 They do not spill to disk, and there is no Dask dashboard.
+
+Every account of the machine can reach their ports, and Dask runs whatever it is sent. So they speak only TLS, and only
+with a peer that has the cluster's certificate and key. That file is in the cluster's folder, which other accounts and
+the sandbox cannot read.
 """
 
 from __future__ import annotations
@@ -17,7 +21,14 @@ import threading
 import time
 from collections.abc import Generator, Iterable
 from contextlib import ExitStack, suppress
+from datetime import UTC, datetime
 from pathlib import Path
+lazy import ssl
+
+lazy from cryptography import x509
+lazy from cryptography.hazmat.primitives import hashes, serialization
+lazy from cryptography.hazmat.primitives.asymmetric import ec
+lazy from distributed.security import Security
 
 from hexdag_lab.runtime.temporary_folders import remove_folder
 from hexdag_lab.worker.dask.resources import offered
@@ -31,22 +42,34 @@ from .processes import Child, Processes, cluster_folder
 
 SHORT_LIFE = 10.0  #: seconds; if workers keep dying sooner than this, restarts are delayed more and more
 LONGEST_PAUSE = 2.0  #: seconds; the longest delay
+CERTIFICATE = "cluster.pem"  #: the file in the cluster's folder with its key and certificate
+#: The key ends with its cluster. Dates would only stop a service that runs for long, or whose clock is set back.
+VALID_FROM, VALID_UNTIL = datetime(1970, 1, 1, tzinfo=UTC), datetime(9999, 12, 31, tzinfo=UTC)
 
 
 class OwnCluster:
     """A scheduler and workers on 127.0.0.1: `workers` processes (default: one per core) with `threads` slots each.
 
     `standby` more workers wait and replace failed ones. `capabilities`: what nodes may require of every worker, as in
-    `@node(requires={"gpu"})`.
+    `@node(requires={"gpu"})`. With `tls=False` it accepts anybody, and so stands in for a plain `dask scheduler`.
     """
 
     def __init__(
-        self, workers: int | None = None, threads: int = 1, capabilities: Iterable[str] = (), standby: int = 0
+        self,
+        workers: int | None = None,
+        threads: int = 1,
+        capabilities: Iterable[str] = (),
+        standby: int = 0,
+        *,
+        tls: bool = True,
     ) -> None:
         self.count = (workers or cores()) + standby
         self.threads, self.standby = threads, standby
         self.resources = offered(capabilities)
         self.address = ""
+        self.certificate: str | None = None  #: the file that a client needs, once the cluster has started with TLS
+        self._tls = tls
+        self._pem = b""  # the file's content; a restart of the scheduler removes the folder
         self.stops = 0  #: how often `stop` was called
         self._processes: Processes | None = None
         self._scheduler: Child | None = None
@@ -92,19 +115,34 @@ class OwnCluster:
         if self._scheduler is not None:
             return
         port, slots = _free_port(self._reservation), (self.count - self.standby) * self.threads
-        self.address = f"tcp://127.0.0.1:{port}"
+        protocol = "tls" if self._tls else "tcp"
+        self.address = f"{protocol}://127.0.0.1:{port}"
+        processes.prepare()  # it does its imports while the certificate is made
+        self._provide_certificate(directory)
         self._echo, self._libraries = self._echo or Echo(directory), LibraryList(directory)
         self.share_libraries()
-        self._scheduler = processes.begin("scheduler", {"port": port, "slots": slots, "groups": self._groups})
+        options = {"port": port, "slots": slots, "groups": self._groups, "certificate": self.certificate}
+        self._scheduler = processes.begin("scheduler", options)
         for number in range(self.count):
             self._start_worker(processes, standby=number >= self.count - self.standby)
+
+    def _provide_certificate(self, directory: Path) -> None:
+        """Write the certificate's file, unless it is there."""
+        if not self._tls:
+            return
+        self._pem = self._pem or _new_certificate()
+        file = directory / CERTIFICATE
+        if not file.exists() or file.read_bytes() != self._pem:  # a full disk leaves a part
+            file.touch(0o600)
+            file.write_bytes(self._pem)
+        self.certificate = str(file)
 
     def _start_worker(self, processes: Processes, standby: bool) -> None:
         name = f"w{self._started}"
         self._started += 1
         self._workers[name] = processes.begin("worker", {
             "scheduler": self.address, "name": name, "nthreads": self.threads, "resources": self.resources,
-            "standby": standby, "groups": self._groups,
+            "standby": standby, "groups": self._groups, "certificate": self.certificate,
         })  # fmt: skip
 
     def share_libraries(self) -> None:
@@ -157,6 +195,7 @@ class OwnCluster:
                     processes.reap(child)
             too_many = max(0, self._short_lives - self.count)
             self._not_before = now + min(LONGEST_PAUSE, 0.25 * too_many)
+            self._provide_certificate(processes.directory)  # systemd removes temporary files that lie unread for days
             while len(self._workers) < self.count:
                 self._start_worker(processes, standby=self.standby > 0)  # a standby has replaced the dead worker
 
@@ -205,6 +244,48 @@ class OwnCluster:
             if self._directory is not None:
                 remove_folder(self._directory)
                 self._directory = None
+
+
+def own_security(certificate: str | None) -> Security:
+    """Return the settings with which the lab, its scheduler and its workers accept only each other.
+
+    `certificate` is `OwnCluster.certificate`. The user's own settings for TLS are for other clusters."""
+    if certificate is None:
+        return Security()
+    return Security(
+        require_encryption=True,
+        tls_ca_file=certificate,
+        tls_client_cert=certificate,
+        tls_client_key=certificate,
+        tls_scheduler_cert=certificate,
+        tls_scheduler_key=certificate,
+        tls_worker_cert=certificate,
+        tls_worker_key=certificate,
+        tls_min_version=ssl.TLSVersion.TLSv1_3,
+        tls_max_version=None,
+        tls_ciphers=None,
+    )
+
+
+def _new_certificate() -> bytes:
+    """Return a new key and its self-signed certificate, as PEM.
+
+    Dask's `Security.temporary` needs a slow RSA key, expires after a year, and copies its key to the shared temporary
+    folder for each client."""
+    key = ec.generate_private_key(ec.SECP256R1())
+    name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "hexdag-lab cluster")])
+    builder = x509.CertificateBuilder(
+        issuer_name=name,
+        subject_name=name,
+        public_key=key.public_key(),
+        serial_number=x509.random_serial_number(),
+        not_valid_before=VALID_FROM,
+        not_valid_after=VALID_UNTIL,
+    )
+    certificate = builder.sign(key, hashes.SHA256())
+    pem = serialization.Encoding.PEM
+    key_text = key.private_bytes(pem, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
+    return key_text + certificate.public_bytes(pem)
 
 
 def _free_port(reservation: ExitStack) -> int:

@@ -174,7 +174,7 @@ def _import_dask(directory: str) -> None:
 
 def _import_rest(*, for_notebook: bool) -> None:
     """Import what each copy would otherwise import for itself, while they all compete for the cores."""
-    for name in ("hexdag_lab.worker.dask.tasks", ".preload", "tornado.platform.asyncio"):
+    for name in ("hexdag_lab.worker.dask.tasks", ".cluster", ".preload", "tornado.platform.asyncio"):
         import_module(name, __package__)
     import_module("fsspec.implementations.local")  # or a first task would import it beside the `Preloader`
     with suppress(ImportError):  # it is an extra
@@ -194,14 +194,14 @@ def _settings(directory: str) -> None:
             "distributed.comm.timeouts.connect": "10s",
             "distributed.worker.memory.spill": False,
             "distributed.worker.profile.enabled": False,  # only for the Dask dashboard, which is off
-            "distributed.scheduler.http.routes": [],  # nobody asks for these pages, and they are slow to import
+            "distributed.scheduler.http.routes": [],  # these pages have no login, and are slow to import
             "distributed.worker.http.routes": [],
             "distributed.admin.tick.interval": "500ms",  # checks for a blocked loop; 20 ms would wake idle processes
         }
     )
 
 
-async def _scheduler(port: int, slots: int, groups: list[str], directory: str) -> None:
+async def _scheduler(port: int, slots: int, groups: list[str], certificate: str | None, directory: str) -> None:
     """Runs a Dask scheduler with the lab's plugins until it is closed."""
     from distributed import Scheduler
     from distributed.diagnostics.plugin import SchedulerPlugin
@@ -211,6 +211,7 @@ async def _scheduler(port: int, slots: int, groups: list[str], directory: str) -
     from hexdag_lab.worker.dask.short_history import ShortHistory
     from hexdag_lab.worker.process.system_memory import Memory
 
+    from .cluster import own_security
     from .scheduler_plugins import CoreShares, MemoryGuard
 
     class Streams(SchedulerPlugin):
@@ -227,7 +228,7 @@ async def _scheduler(port: int, slots: int, groups: list[str], directory: str) -
                 scheduler.set_restrictions({key: None})
 
     garbage.take()  # not in workers, where garbage can hold large arrays
-    scheduler = Scheduler(host="127.0.0.1", port=port, dashboard=False)
+    scheduler = Scheduler(host="127.0.0.1", port=port, dashboard=False, security=own_security(certificate))
     if internals.has(internals.STREAMS):
         scheduler.add_plugin(Streams(), name="hexdag-streams")
     scheduler.add_plugin(Preferences(), name="hexdag-preferences")
@@ -248,6 +249,7 @@ async def _worker(
     resources: dict[str, float],
     standby: bool,
     groups: list[str],
+    certificate: str | None,
     directory: str,
 ) -> None:
     """Runs a Dask worker until it is closed, and preloads libraries while it is idle."""
@@ -257,6 +259,7 @@ async def _worker(
     from hexdag_lab.worker.process.import_clock import install_clock
     from hexdag_lab.worker.process.system_memory import Memory
 
+    from .cluster import own_security
     from .libraries import FIRST_WORKER
     from .preload import Preloader
 
@@ -265,7 +268,7 @@ async def _worker(
     worker: Worker = LabWorker(
         scheduler, name=name, nthreads=nthreads, local_directory=directory, resources=resources, host="127.0.0.1",
         dashboard=False, memory_limit=0, death_timeout=60, standby=standby, trails=directory,
-        during_attempts=preloader,
+        during_attempts=preloader, security=own_security(certificate),
     )  # fmt: skip
     preloader.start()  # while the worker waits for its scheduler
     async with worker:
