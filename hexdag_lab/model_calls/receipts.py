@@ -128,7 +128,7 @@ def _most_usage(request: ModelRequest, answer: ModelAnswer, *, is_lost: bool) ->
 
 
 def _written_bytes(answer: ModelAnswer) -> int:
-    return len("".join([answer.text, answer.thinking, *map(str, answer.tools.values())]).encode(errors="replace"))
+    return len(answer.shown_output.encode(errors="replace")) + answer.unshown_bytes
 
 
 # -- Where a run's calls go, and with which options, so that the broker can allow its experiments the same.

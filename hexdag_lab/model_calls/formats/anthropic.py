@@ -181,6 +181,8 @@ def _read_block(index: int, block: Json, answer: ModelAnswer) -> None:
         answer.write(block.get("text"))
     elif block.get("type") == "thinking":
         answer.think(block.get("thinking"))
+    elif block.get("type") == "redacted_thinking":
+        answer.count_unshown(block.get("data"))
     elif block.get("type") == "tool_use":
         answer.tools[index] = tool_use(block.get("name"), block.get("input"), block.get("id"))
     elif block.get("type") in ("server_tool_use", "mcp_tool_use"):
@@ -189,5 +191,7 @@ def _read_block(index: int, block: Json, answer: ModelAnswer) -> None:
 
 def _add_arguments(index: int, piece: str, answer: ModelAnswer) -> None:
     tool = answer.tools.get(index)
-    if tool is not None and piece:
+    if tool is None:  # the provider runs it
+        answer.count_unshown(piece)
+    elif piece:
         tool.arguments = piece if tool.arguments == "{}" else tool.arguments + piece  # a stream's block starts empty

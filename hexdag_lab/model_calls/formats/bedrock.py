@@ -135,6 +135,8 @@ def _read_block(index: int, block: Json, answer: ModelAnswer) -> None:
             answer.tools[index] = _tool_use(block)
         case {"toolUse": {"input": str(piece)}} if index in answer.tools:
             answer.tools[index].arguments += piece
+        case {"toolUse": {"input": output}} | {"reasoningContent": {"redactedContent": output}}:
+            answer.count_unshown(output)
 
 
 def _read_stop(stop: Json, answer: ModelAnswer) -> None:

@@ -92,6 +92,7 @@ class ModelAnswer:
         tools: By their index in the answer.
         thoughts: The pieces of its readable thinking.
         provider_tools: The names of those that the provider has run itself, such as a search.
+        unshown_bytes: The size of the output that no other field has, such as encrypted thinking. It is billed too.
         side_usages: What is billed besides `usage`, such as a compaction, each with its model if that is another.
         stated_cost: Dollars, if the response says what it has cost.
         tier: The "service_tier" and the "speed" at which it was served, if it says so.
@@ -123,6 +124,7 @@ class ModelAnswer:
     ids: set[str] = field(default_factory=set)
     provider_tools: tuple[str, ...] = ()
     response_id: str = ""
+    unshown_bytes: int = 0
 
     @property
     def text(self) -> str:
@@ -131,6 +133,11 @@ class ModelAnswer:
     @property
     def thinking(self) -> str:
         return well_formed("".join(self.thoughts))
+
+    @property
+    def shown_output(self) -> str:
+        """Its text, its thinking and its calls."""
+        return "".join([self.text, self.thinking, *map(str, self.tools.values())])
 
     def think(self, text: object) -> None:
         """Add to the thinking, if this is text."""
@@ -151,6 +158,11 @@ class ModelAnswer:
         """Add to the text, if this is text."""
         if isinstance(text, str) and text:
             self.pieces.append(text)
+
+    def count_unshown(self, output: object) -> None:
+        """Note a piece of output that is neither text, readable thinking, nor a call of the caller's tools."""
+        if output:
+            self.unshown_bytes += len(as_json(output).encode(errors="replace"))
 
     def add_tool(self, name: object, arguments: object, id_: object = "") -> None:
         """Add a tool call that has come whole."""

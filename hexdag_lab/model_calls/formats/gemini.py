@@ -85,6 +85,8 @@ class GeminiContent(ApiFormat):
             answer.is_cut |= reason == "MAX_TOKENS"
             if not candidate.get("index"):  # of several candidates, the first is shown
                 _read_parts(as_object(candidate.get("content")), answer)
+            else:
+                answer.count_unshown(as_object(candidate.get("content")).get("parts"))
         usage = as_object(event.get("usageMetadata"))
         if input_tokens := first_count(usage, "promptTokenCount") + first_count(usage, "toolUsePromptTokenCount"):
             output_tokens = first_count(usage, "candidatesTokenCount") + first_count(usage, "thoughtsTokenCount")
@@ -157,7 +159,10 @@ def _read_parts(content: Json, answer: ModelAnswer) -> None:
     for part in objects_in(content.get("parts")):
         if call := as_object(part.get("functionCall")):
             answer.add_tool(call.get("name"), call.get("args"), call.get("id"))
+            answer.count_unshown(call.get("partialArgs"))
+        elif "text" not in part:  # such as code that the provider runs, or an image
+            answer.count_unshown(part)
         elif part.get("thought"):
-            answer.think(part.get("text"))
+            answer.think(part["text"])
         else:
-            answer.write(part.get("text"))
+            answer.write(part["text"])

@@ -91,6 +91,8 @@ class OpenAIChat(ApiFormat):
                 answer.note_error(f"the answer has ended with the reason {reason!r}")
             if not choice.get("index"):  # of several choices, the first is shown
                 _read_choice(choice, answer)
+            else:
+                answer.count_unshown(_output_of(choice))
 
     def with_usage(self, body: Json) -> Json | None:
         options = as_object(body.get("stream_options"))
@@ -189,7 +191,11 @@ def _text_of_part(part: Json) -> str:
 def _read_choice(choice: Json, answer: ModelAnswer) -> None:
     message = as_object(choice.get("message") or choice.get("delta"))
     content = message.get("content")
-    answer.think(message.get("reasoning") or message.get("reasoning_content"))
+    reasoning = message.get("reasoning") or message.get("reasoning_content")
+    answer.think(reasoning)
+    if not reasoning:  # otherwise these repeat it
+        answer.count_unshown(message.get("reasoning_details") or message.get("thinking_blocks"))
+    answer.count_unshown(message.get("audio"))
     if thoughts := [part for part in objects_in(content) if part.get("type") == "thinking"]:  # Mistral's
         answer.think("".join(text_of_content(part.get("thinking")) for part in thoughts))
         content = [part for part in objects_in(content) if part not in thoughts]
@@ -202,6 +208,12 @@ def _read_choice(choice: Json, answer: ModelAnswer) -> None:
         tool.name = tool.name or piece.name
         tool.id = tool.id or piece.id
         tool.arguments += piece.arguments
+
+
+def _output_of(choice: Json) -> str:
+    answer = ModelAnswer()
+    _read_choice(choice, answer)
+    return answer.shown_output
 
 
 def _is_object(arguments: str) -> bool:

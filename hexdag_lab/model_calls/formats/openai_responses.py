@@ -38,6 +38,8 @@ _BUILT_IN_OUTPUTS = tuple(f"{kind}_output" for kind in _BUILT_IN_CALLS)
 _PROVIDER_CALLS = ("web_search_call", "file_search_call", "code_interpreter_call", "image_generation_call", "mcp_call")
 #: https://platform.openai.com/docs/guides/background. Surveys have "/responses/" too, but other ids.
 _RETRIEVAL = re.compile(r"GET .*/responses/resp[_-][^/]+/?|POST .*/responses/resp[_-][^/]+/cancel/?")
+_THINKING_DELTAS = ("response.reasoning_text.delta", "response.reasoning_summary_text.delta")
+_ARGUMENT_DELTAS = ("response.function_call_arguments.delta", "response.custom_tool_call_input.delta")
 _UNFINISHED = ("queued", "in_progress")
 
 
@@ -85,8 +87,19 @@ class OpenAIResponses(ApiFormat):
         kind = event.get("type")
         if kind in ("response.output_text.delta", "response.refusal.delta"):
             answer.write(event.get("delta"))
+        elif kind in _THINKING_DELTAS:
+            answer.think(event.get("delta"))
+        elif kind in _ARGUMENT_DELTAS:
+            tool = answer.tools.setdefault(first_count(event, "output_index"), ToolUse())
+            tool.arguments += as_text(event.get("delta"))
+        elif as_text(kind).endswith(".delta"):  # such as the code for one of the provider's tools, or audio
+            answer.count_unshown(event.get("delta"))
+        elif kind == "response.output_item.added":
+            _begin_item(first_count(event, "output_index"), as_object(event.get("item")), answer)
         elif kind == "response.output_item.done":  # a caller may send the next request before this one has ended
-            answer.ids |= {as_text(as_object(event.get("item")).get("id"))} - {""}
+            item = as_object(event.get("item"))
+            answer.ids |= {as_text(item.get("id"))} - {""}
+            answer.count_unshown(item.get("encrypted_content"))
         elif kind == "response.created":  # a background response goes on if its stream breaks
             answer.response_id = as_text(as_object(event.get("response")).get("id"))
         elif kind == "error":
@@ -154,10 +167,19 @@ def _text_of_command(output: Json) -> str:
     return "\n".join(filter(None, lines))
 
 
+def _begin_item(index: int, item: Json, answer: ModelAnswer) -> None:
+    if item.get("type") in _TOOL_CALLS:
+        answer.tools[index] = _tool_use(item)
+    elif item.get("type") != "message":  # the model works, although hidden thinking has no deltas
+        answer.count_unshown(item)
+
+
 def _read_response(response: Json, answer: ModelAnswer) -> None:
     output = objects_in(response.get("output"))
     if output:  # it repeats what a stream has sent
         answer.pieces.clear()
+        answer.thoughts.clear()
+        answer.tools.clear()
     answered = [item.get("call_id") for item in output if _is_result(item)]
     for item in output:
         if item.get("type") == "message" and item.get("role") != "user":  # a compaction repeats the user's messages
