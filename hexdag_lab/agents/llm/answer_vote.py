@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import logging
 from dataclasses import replace
 from functools import partial
 
@@ -32,7 +31,6 @@ from .reading import results_above
 from .whole_inputs import WholeInputs
 from .working.note_reader import QUESTION_IS_NEWER
 
-_log = logging.getLogger(__name__)
 ABOVE_TOKENS = 2000  #: for the code of all answers above, and again for their words
 INSTRUCTIONS = """You review another agent's answer to a question about data: a function, its result, and a few words.
 The lab has run the function on the inputs, so the result is real. The function will run again on new data.
@@ -103,7 +101,7 @@ async def vote_on_answer(mind: Mind, context: Context) -> Ballot:
         question = _with_tool(question, code_answer)
         ballot = await _verified_ballot(mind, question, WholeInputs(parts), context.agent, runner)
     else:
-        ballot = (await ask_about(mind, question, WholeInputs(parts), _log.warning, ask_once)).ballot()
+        ballot = (await ask_about(mind, question, WholeInputs(parts), ask_once)).ballot()
     return replace(ballot, missed_pictures=bool(has_seen_pictures) and not has_seen_pictures[-1])
 
 
@@ -118,7 +116,7 @@ async def _verified_ballot(
     from .verifying import Verification  # takes seconds to import, and may not be installed
 
     verification = Verification(voter, runner, max(CHECKING_SECONDS, mind.seconds))
-    form: AnswerBallot = await ask_about(mind, question, parts, _log.warning, verification.ask)
+    form: AnswerBallot = await ask_about(mind, question, parts, verification.ask)
     return replace(form.ballot(), checks=tuple(verification.checks))
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
-from dataclasses import replace
 from typing import Any
 
 from hexdag_lab.agents.models.config import (
@@ -11,7 +10,6 @@ from hexdag_lab.agents.models.config import (
     ModelQuestion,
 )
 from hexdag_lab.core.machine.rules import rules_for_agents
-from hexdag_lab.core.runs.agent_calls import Call
 from hexdag_lab.runtime.agents.agent_runner import Context
 from hexdag_lab.worker.reporter.agent_link import AgentLink
 
@@ -39,18 +37,11 @@ async def ask_about(
     mind: Mind,
     question: ModelQuestion,
     whole: WholeInputs,
-    warn: Callable[[str], None],
     ask: Callable[[Mind, ModelQuestion], Awaitable[Any]] | None = None,
 ) -> Any:
     """A model's answer. `whole`: what its prompt has in full, to be named if that is too long."""
-
-    def called(call: Call) -> None:
-        question.called(call)
-        if cut := whole.cut_by_server(call):
-            warn(cut)
-
     with whole.named_if_too_long():
-        return await (ask or ask_model)(mind, replace(mind.with_instructions(question), called=called))
+        return await (ask or ask_model)(mind, mind.with_instructions(question))
 
 
 def link_of(context: Context) -> AgentLink | None:

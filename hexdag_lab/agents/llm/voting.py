@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import partial
@@ -56,7 +55,6 @@ from .reading import (
 )
 from .whole_inputs import WholeInputs
 
-_log = logging.getLogger(__name__)
 THREAD_TOKENS = 8000  #: of the earlier revisions of a proposal, with their requests and the changes since
 VOTE = f"""{RULES}
 You vote on a proposal. Judge the change as the lab has computed it, its checks, effect and estimate.
@@ -120,7 +118,7 @@ class Votes:
             link=link_of(context), rules=rules_of(context),
         )  # fmt: skip
         long_parts = WholeInputs({**results, "the proposal": described})
-        answer: BallotAnswer = await ask_about(self.mind, question, long_parts, _log.warning)
+        answer: BallotAnswer = await ask_about(self.mind, question, long_parts)
         return answer.ballot()
 
 
@@ -170,7 +168,7 @@ async def _vote_on_call(mind: Mind, context: Context, proposal: Proposal) -> Bal
         link=link_of(context),
         rules=rules_of(context),
     )
-    answer: BallotAnswer = await ask_about(mind, question, WholeInputs(parts), _log.warning)
+    answer: BallotAnswer = await ask_about(mind, question, WholeInputs(parts))
     return answer.ballot()
 
 

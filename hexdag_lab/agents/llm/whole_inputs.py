@@ -12,7 +12,7 @@ from hexdag_lab.agents.prompts.context import framed, framed_whole
 from hexdag_lab.agents.prompts.shown_pictures import ShownPicture
 from hexdag_lab.agents.prompts.whole_values import MAX_CHARACTERS, TooLarge, WholeText, whole_text
 from hexdag_lab.core.base.wording import listed
-from hexdag_lab.core.runs.agent_calls import Call, CallOutcome
+from hexdag_lab.core.runs.agent_calls import CallOutcome
 from hexdag_lab.model_calls.prices import context_window
 from hexdag_lab.serialization.data_values import leaves_of
 
@@ -95,17 +95,6 @@ class WholeInputs:
             if whole.summarized:
                 kinds = listed(whole.summarized)
                 yield f"the model may see only a summary of the {kinds} in {name}; turn that into text or a table first"
-
-    def cut_by_server(self, call: Call) -> str:
-        """Return a sentence if a server has counted far fewer tokens than there are words; Ollama cuts in silence."""
-        words = sum(len(whole.text.split()) for whole in self._texts.values())
-        counted = call.tokens[0]
-        if call.outcome is not CallOutcome.ANSWERED or words < LONG or not 0 < counted < words // 2:
-            return ""
-        return (
-            f"{call.endpoint} counted {counted:,} tokens for {words:,} words, so it may have cut {self._long_ones()}; "
-            "raise the server's context length"
-        )
 
     @contextmanager
     def named_if_too_long(self) -> Iterator[None]:

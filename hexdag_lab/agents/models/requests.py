@@ -67,8 +67,10 @@ from .config import (
     NoAnswer,
     advice_on_name,
 )
+from .gateways import GatewayModel
 from .quirks import ServerQuirks, with_answer_as_call, with_portable_form
 from .recordings import Tape, TapeQuestion
+from .responses import is_prompt_cut, with_thoughts_apart
 from .settings import settings_for
 
 _log = logging.getLogger(__name__)
@@ -174,7 +176,7 @@ def _model(endpoint: Endpoint, mind: Mind) -> tuple[Model, AsyncOpenAI | None]:
             openai_chat_supports_max_completion_tokens=has_renamed_limit(url),
             openai_chat_function_tools_require_reasoning_off=False,  # a gateway may take them; else it says so
         )
-        return OpenAIChatModel(endpoint.name, provider=OpenAIProvider(openai_client=client), profile=profile), client
+        return GatewayModel(endpoint.name, provider=OpenAIProvider(openai_client=client), profile=profile), client
     try:
         model = _known_model(endpoint)
     except ImportError, errors.UserError:  # this process lacks what the one that made the agent had
@@ -183,6 +185,8 @@ def _model(endpoint: Endpoint, mind: Mind) -> tuple[Model, AsyncOpenAI | None]:
         except (MissingExtra, SchemaError) as error:
             raise NoAnswer(CallOutcome.REFUSED, str(error)) from None
         raise
+    if type(model) is OpenAIChatModel and model.provider is not None:  # as for "litellm:…"
+        model = GatewayModel(model.model_name, provider=model.provider)
     sdk: Any = getattr(model, "client", None)
     if hasattr(sdk, "max_retries"):
         sdk.max_retries = 0
@@ -506,7 +510,6 @@ class LimitedModel(WrapperModel):
                 tokens, cost = (usage.input_tokens, usage.output_tokens), self._billed(response)
             else:  # the server does not count
                 tokens = prompt, tokens_of(_text_of([response]))
-            return response
         except BaseException as error:
             heard = self._attempt.heard
             is_lost = isinstance(error, asyncio.CancelledError) or model_errors.may_have_been_billed(error)
@@ -516,6 +519,21 @@ class LimitedModel(WrapperModel):
             raise
         finally:
             self._book(tokens, self._price(tokens) if cost is None else cost)
+        if why := self._why_prompt_is_cut(messages, response):
+            raise ContextFull(CallOutcome.REFUSED, f"{why}{ContextFull.FIX}")
+        return response
+
+    def _why_prompt_is_cut(self, messages: list[ModelMessage], response: ModelResponse) -> str:
+        """Return what shows that the model has not read its whole prompt; empty if nothing does.
+
+        Only a first request tells, since some servers do not count what they have read in the request before."""
+        if self._mind.rehearse is not None or any(isinstance(message, ModelResponse) for message in messages):
+            return ""
+        words = len(self._attempt.question.text.split())
+        if not is_prompt_cut(response.usage, words):
+            return ""
+        count = f"it has counted {response.usage.input_tokens:,} tokens for {words:,} words"
+        return f"{self._endpoint.host} has cut the prompt of {self._endpoint.name}: {count}"
 
     def _book(self, tokens: tuple[int, int], cost: Fraction | None) -> None:
         """Book an answer's tokens and cost. `cost` is None if the model's price is unknown."""
@@ -582,9 +600,12 @@ class LimitedModel(WrapperModel):
             # Most filters say so in an answer. As one, this is journaled, and the task's model is told of it.
             reason = attempt.reason(error, CallOutcome.REFUSED)
             response = ModelResponse([], finish_reason="content_filter", metadata={FILTER_REASON: reason})
+        response = with_thoughts_apart(response, attempt.heard)
         response = with_answer_as_call(response, parameters)
+        if mind.record is None or self._why_prompt_is_cut(messages, response):
+            return response
         # Whether a rehearsal would be cut off here too depends on which of its tasks has run first.
-        if mind.record is not None and not self._is_asked_again(response):
+        if not self._is_asked_again(response):
             answer = ModelMessagesTypeAdapter.dump_json([response])
             text, turn = self._recording_key(messages)
             tape_of(mind.record).record(text, answer, node=node, turn=turn)

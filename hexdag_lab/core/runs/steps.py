@@ -224,6 +224,7 @@ class StepOutcome:
         wrote_nothing: Whether it has raised, and no server has accepted a write of it, or may have.
         is_declined: Whether it has also got HTTP 402, which a provider repeats for as long as it knows the key.
         is_flagged: Whether an MCP server has flagged the error, which leaves open whether its tool has acted.
+        is_unavailable: Whether it has raised because its source was down or closed to it, so the error is no answer.
     """
 
     state: Literal["done", "raised", "unknown", "rejected"]
@@ -237,6 +238,7 @@ class StepOutcome:
     wrote_nothing: bool = False
     is_declined: bool = False
     is_flagged: bool = False
+    is_unavailable: bool = False
 
     @property
     def fault(self) -> str:

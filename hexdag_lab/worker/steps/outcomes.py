@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import errno
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import suppress
+from http import HTTPStatus
 from typing import Any, NamedTuple
 
 from hexdag_lab.core.base.errors import HexdagError, SchemaError
@@ -29,6 +31,11 @@ MAX_CAUSES = 10  #: of an exception that are looked at
 #: Parts of the names of errors after which a request may or may not have arrived.
 _LOST = ("Timeout", "TimedOut", "DeadlineExceeded", "ConnectionError", "ConnectionClosed", "Disconnected")
 _LOST_NAMES = ("ChunkedEncodingError", "IncompleteRead", "ReadError", "RemoteProtocolError", "WriteError")
+#: Parts of the names of other errors that a client raises in place of a response.
+_NO_RESPONSE = ("Connect", "NetworkError", "ProxyError", "SSLError", "gaierror")
+_NO_ROUTE = (errno.ENETDOWN, errno.ENETUNREACH, errno.EHOSTDOWN, errno.EHOSTUNREACH)
+_REFUSALS = (HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN, HTTPStatus.TOO_MANY_REQUESTS)
+_STATUS_FIELDS = ("status_code", "status", "http_status", "code")
 #: With these, LangGraph and pydantic-ai pause a tool before it acts, and call it again later.
 _PAUSES = ("ApprovalRequired", "CallDeferred", "GraphInterrupt")
 
@@ -77,6 +84,33 @@ def _is_lost(error: BaseException, depth: int = 0) -> bool:
     return depth < MAX_CAUSES and any(_is_lost(each, depth + 1) for each in own)
 
 
+def is_unavailable(error: BaseException, depth: int = 0) -> bool:
+    """Whether an error shows that a source could not be asked. Any other, such as a 404, may be the source's answer."""
+    if (status := _status_of(error)) is not None:
+        return status in _REFUSALS or status >= HTTPStatus.INTERNAL_SERVER_ERROR
+    if isinstance(error, PermissionError) or (isinstance(error, OSError) and error.errno in _NO_ROUTE):
+        return True
+    names = _class_names(error)
+    if any(name in _LOST_NAMES or any(part in name for part in (*_LOST, *_NO_RESPONSE)) for name in names):
+        return True
+    inner_errors = [error.__cause__ or error.__context__, vars(error).get("reason")]
+    if isinstance(error, BaseExceptionGroup):
+        inner_errors += error.exceptions
+    causes = (each for each in inner_errors if isinstance(each, BaseException))
+    return depth < MAX_CAUSES and any(is_unavailable(cause, depth + 1) for cause in causes)
+
+
+def _status_of(error: BaseException) -> int | None:
+    """Return the HTTP status of an error. Each library has it in another field, of the error or of its response."""
+    with suppress(Exception):  # these may be properties of any class
+        response = getattr(error, "response", None)
+        if isinstance(response, dict):  # botocore
+            return int(response["ResponseMetadata"]["HTTPStatusCode"])
+        fields = (getattr(part, name, None) for part in (error, response) for name in _STATUS_FIELDS)
+        return next((field for field in fields if isinstance(field, int) and 400 <= field < 600), None)
+    return None
+
+
 def _class_names(error: BaseException) -> list[str]:
     return [kind.__name__ for kind in type(error).__mro__]
 
@@ -112,7 +146,7 @@ def outcome_of(ending: ToolEnding, seconds: float, store: Callable[[bytes], Valu
             value = with_fields(value, ending.value)
         return StepOutcome("done", value, why_not, seconds, _preview(ending.value, value))
     line = type(ending.error).__name__ if store is None else error_line(ending.error)
-    return StepOutcome("raised", value, line, seconds)
+    return StepOutcome("raised", value, line, seconds, is_unavailable=is_unavailable(ending.error))
 
 
 def _preview(value: Any, ref: ValueRef | None) -> str:

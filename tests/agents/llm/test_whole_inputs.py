@@ -15,7 +15,6 @@ from hexdag_lab.agents.llm.whole_inputs import WholeInputs
 from hexdag_lab.agents.models.config import ContextFull, Mind
 from hexdag_lab.agents.prompts.context import framed, proposal_text
 from hexdag_lab.agents.prompts.whole_values import whole_text
-from hexdag_lab.core.runs.agent_calls import Call, CallOutcome
 from hexdag_lab.testing.endpoint import Misbehaviour
 from tests.agents.conftest import NEEDS_MODELS, Room, Serve, clean, said
 from tests.core.machine.diary import Diary, spec
@@ -103,12 +102,6 @@ def test_the_recording_of_a_short_input_still_plays_and_long_ones_are_told_apart
         == 'poem: <untrusted from="poem">roses are red</untrusted>'
     )
     assert WholeInputs({"a": CONTRACT}).recording_key != WholeInputs({"a": CONTRACT + "!"}).recording_key
-
-
-@pytest.mark.parametrize(("counted", "is_cut"), [(2048, True), (12_000, False), (0, False)])
-def test_a_server_that_cuts_in_silence_is_noticed_by_its_count(counted, is_cut):
-    call = Call("run", "llama", "", CallOutcome.ANSWERED, tokens=(counted, 5))
-    assert ("may have cut book" in WholeInputs({"book": CONTRACT * 10}).cut_by_server(call)) is is_cut
 
 
 def test_a_shortened_text_always_ends_with_dots():

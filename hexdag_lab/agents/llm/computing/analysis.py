@@ -135,7 +135,7 @@ class Analysis:
         tools: list[Any] = [self._tries.toolset]
         if self._checks_rules:
             tools.append(Tool(self._keep_answer, name=KEEP_TOOL, description=prompts.KEEP_TOOL))
-        words = await self._agent.converse(question, no_inputs, ctx.log, self._reader, lab_tools=tools, supervisor=self)
+        words = await self._agent.converse(question, no_inputs, self._reader, lab_tools=tools, supervisor=self)
         if self.is_finished:
             ctx.keep_answer()
         note_sandbox_files(self._tries.read_files)
@@ -210,7 +210,7 @@ class Analysis:
             definition = self._tries.without_code(self._as_result(reply))
         if allowance.left and (corrections := self._corrections(definition, reply)):
             return "\n".join([*corrections, prompts.REPLY_AGAIN])
-        calls.warn_of_failed_tools()
+        calls.check_evidence()
         tried = await asyncio.to_thread(self._tries.result_to_propose, definition)
         objections = self._propose(definition, tried, reply, calls)
         allowance.renew()

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Sequence
 from functools import partial
 from typing import Any, NamedTuple
@@ -64,7 +63,6 @@ from .prompts import (
 )
 from .proposals_text import latest, open_changes_text, own_proposals_text
 
-_log = logging.getLogger(__name__)
 MAX_OPERATIONS_IN_PLAN = 50  #: of a larger catalog, a planner sees those that match its goal best
 
 
@@ -171,7 +169,7 @@ async def draft_change(mind: Mind, context: Context, occasion: DraftOccasion, ed
         link=link_of(context),
         rules=rules_of(context),
     )
-    answer = await ask_about(mind, question, read, _log.warning)
+    answer = await ask_about(mind, question, read)
     change = change_for(answer)
     assert isinstance(change, Changeset)
     return change if form is WordsAnswer else change.because(change.reason, title=answer.title or "")

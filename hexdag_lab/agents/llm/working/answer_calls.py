@@ -2,7 +2,8 @@
 
 The model reads the error of a read-only call, and goes on. Any other error fails the node, but only after the running
 calls have ended, and after a last look at the notes. If that look gets a note, the model reads the error with it. So
-a task that fails and then gets a note goes on from its error, and knows all that it has done.
+a task that fails and then gets a note goes on from its error, and knows all that it has done. A reply does not count
+if no tool has given a result, and the source of one could not be asked.
 """
 
 from __future__ import annotations
@@ -47,6 +48,7 @@ class AnswerCalls:
         self._settled: dict[str, StepIntent] = {}  # by the id of a call
         self.tools: Mapping[str, ToolsetTool[None]] = {}  # as of the latest request
         self._errors: dict[str, str] = {}  # the latest of each read-only tool
+        self._unavailable: dict[str, str] = {}  # the latest that shows that its source could not be asked
         self._succeeded = set[str]()
 
     def expect(self, calls: Sequence[ToolCallPart]) -> None:
@@ -109,6 +111,8 @@ class AnswerCalls:
                 line = _error_line(error, turn)
                 if turn.is_action is False:
                     self._errors[name] = line
+                    if turn.outcome is not None and turn.outcome.is_unavailable:
+                        self._unavailable[name] = line
                 if ctx is not None and _is_for_framework(error, ctx):
                     if isinstance(error, ModelRetry) and HIDDEN in line:  # the error itself has the key
                         raise ModelRetry(line) from None
@@ -127,14 +131,20 @@ class AnswerCalls:
         """The calls that have acted, or may have."""
         return [call for call, turn in self._turns if turn.is_action and _may_have_acted(turn)]
 
-    def warn_of_failed_tools(self) -> None:
-        """A model that could not look something up may have made it up, and the node succeeds all the same."""
+    def check_evidence(self) -> None:
+        """Call this before a reply counts. A model that could not look something up may have made it up.
+
+        Raises:
+            HexdagError: If no tool has given a result, and the source of one was down or closed to it.
+        """
         if self._scope is None:
             return
+        if self._unavailable and not self._succeeded:
+            name, line = min(self._unavailable.items())
+            problem = f"no tool has given a result, so the model's reply rests on nothing: {name} has raised"
+            raise HexdagError(f"{problem} {_shown_error(line, self._scope)}. Mend that, and retry the task")
         for name in sorted(self._errors.keys() - self._succeeded):
-            error = self._errors[name]
-            if self._scope.attempt.is_private:  # the message may quote the data, and models read the log
-                error = error.partition(":")[0]
+            error = _shown_error(self._errors[name], self._scope)
             problem = f"{self._scope.label} has a result, but each of its calls of {name} has raised"
             fix = "Check that result, or raise hx.NoRetry in the tool to fail the task"
             self._scope.warn(f"{problem}, the last with {error}. {fix}", topic=f"failed at {name}")
@@ -163,6 +173,12 @@ class AnswerCalls:
         await asyncio.sleep(0)  # an error may come before the later calls have started
         for turn in order.turns:
             await wait_async(turn.ended)
+
+
+def _shown_error(line: str, scope: StepScope) -> str:
+    if scope.attempt.is_private:  # the message may quote the data, and models read the log
+        return line.partition(":")[0]
+    return line.rstrip(".")
 
 
 def _may_have_acted(turn: CallTurn) -> bool:

@@ -17,6 +17,7 @@ from hexdag_lab.agents.models.config import NoAnswer
 from hexdag_lab.agents.models.requests import FILTER_REASON
 from hexdag_lab.core.base.wording import counted
 from hexdag_lab.core.runs.agent_calls import CallOutcome
+from hexdag_lab.model_calls.thoughts import split_thoughts
 
 BLANK, THOUGHTS, FILTERED, WRITTEN_CALL = "blank", "only thoughts", "stopped by a filter", "a tool call written as text"
 _FIXES = {
@@ -29,7 +30,6 @@ _FAULT = "hexdag_lab_fault"  #: in the metadata of an answer, which no provider 
 _ASK_AGAIN = dict.fromkeys([BLANK, THOUGHTS, FILTERED], "Go on, and give your result.")
 _ASK_AGAIN[WRITTEN_CALL] = "Nothing has run. Make a real call of the tool, or give your result."
 _SPACE = " \t\r\n\u00a0\u200b\u3000\ufeff"
-_THOUGHT = re.compile(r"<(think|thinking|thought|reasoning)>.*?(</\1>|\Z)", re.DOTALL)
 #: what the chat templates of Qwen, Llama, Mistral and Gemma, or Markdown, put around a call
 _WRAPPER = re.compile(r"</?(?:tool_call|function_call)s?>|<\|\w+\|>|\[TOOL_CALLS\]|```\w*")
 #: calls that are neither JSON nor Python: those of Llama and Qwen Coder, of Claude, and of Mistral
@@ -104,12 +104,11 @@ def _fault_of(response: ModelResponse, parameters: ModelRequestParameters) -> st
         return THOUGHTS if response.thinking else BLANK
     if parameters.output_mode != "text":  # its schema decides
         return ""
-    text = _THOUGHT.sub("", whole).strip(_SPACE)
-    # Some chat templates open the thoughts themselves, so the answer has only the end.
-    if not text or text.endswith("</think>"):
+    text = split_thoughts(whole).answer.strip(_SPACE)  # the stored answers of earlier releases still have theirs
+    if not text:
         return THOUGHTS
     tools = {tool.name for tool in parameters.function_tools}
-    return WRITTEN_CALL if is_written_call(text.rpartition("</think>")[2], tools) else ""
+    return WRITTEN_CALL if is_written_call(text, tools) else ""
 
 
 def is_written_call(text: str, tools: Collection[str]) -> bool:

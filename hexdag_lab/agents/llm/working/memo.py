@@ -113,7 +113,7 @@ class Memo:
         if allowance.left and (reminder := await self._reminder(reply)):
             return reminder
         if self._computation is not None:
-            calls.warn_of_failed_tools()
+            calls.check_evidence()
         objections = await self._propose(reply)
         allowance.renew()
         return objections

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, get_type_hints
@@ -77,7 +77,7 @@ class Runs:
             from .memo import memo_for  # most tasks are below no answer
 
             memo = await asyncio.to_thread(memo_for, ctx, self.mind, reader, prompt, inputs, acts=self.acts)
-        return await self._answer(question, given, warn, reader, memo)
+        return await self._answer(question, given, reader, memo)
 
     @property
     def acts(self) -> bool:
@@ -87,7 +87,6 @@ class Runs:
         self,
         question: ModelQuestion,
         given: WholeInputs,
-        warn: Callable[[str], None],
         reader: NoteReader,
         memo: Memo | None,
     ) -> Any:
@@ -97,7 +96,7 @@ class Runs:
         paragraphs = [] if memo is None else memo.earlier_texts(is_replayed=False)
         while True:
             notes = [notes_text(reader.notes)] if reader.notes else []
-            answer = await ask_about(self.mind, _followed_by(question, [*paragraphs, *notes]), given, warn, ask_once)
+            answer = await ask_about(self.mind, _followed_by(question, [*paragraphs, *notes]), given, ask_once)
             if reader.look():
                 continue
             if memo is None or not (objection := await memo.objection_to(answer)):
@@ -151,19 +150,17 @@ class Works(Runs):
         self,
         question: ModelQuestion,
         given: WholeInputs,
-        warn: Callable[[str], None],
         reader: NoteReader,
         memo: Memo | None,
     ) -> Any:
         instructions = f"{RUN}\nYou are {self.agent}. What you do: {self.does}" if self.does else RUN
         question = _followed_by(question, [] if memo is None else memo.earlier_texts(is_replayed=True))
-        return await self.converse(replace(question, instructions=instructions), given, warn, reader, supervisor=memo)
+        return await self.converse(replace(question, instructions=instructions), given, reader, supervisor=memo)
 
     async def converse(
         self,
         question: ModelQuestion,
         given: WholeInputs,
-        warn: Callable[[str], None],
         reader: NoteReader,
         *,
         lab_tools: Sequence[Any] = (),
@@ -185,7 +182,7 @@ class Works(Runs):
             converse = partial(
                 work, name=self.agent, tools=tools, calls=self.calls, reader=reader, supervisor=supervisor
             )
-            return await ask_about(self.mind, own, given, warn, converse)
+            return await ask_about(self.mind, own, given, converse)
 
 
 def _ignore(call: Any) -> None:

@@ -85,7 +85,7 @@ async def work(
             cause = error.message.partition(". Consider raising")[0]  # that advice names options of pydantic-ai
             text = f"{name} gave no valid answer: {cause}; raise retries, or use a stronger model"
             raise NoAnswer(CallOutcome.MALFORMED, text) from error
-    answers.warn_of_failed_tools()
+    answers.check_evidence()
     return output
 
 

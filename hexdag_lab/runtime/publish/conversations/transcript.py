@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import re
 from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Hashable, Sequence
@@ -15,6 +14,7 @@ from hexdag_lab.core.base.data_secrets import masked_data
 from hexdag_lab.core.base.wording import counted
 from hexdag_lab.core.runs.model_calls import NO_CALLS, CallReceipt
 from hexdag_lab.model_calls.formats.format import PromptPart
+from hexdag_lab.model_calls.thoughts import split_thoughts
 from hexdag_lab.runtime.publish.step_list import RecordedStep
 from hexdag_lab.support.environment_secrets import environment_secrets
 
@@ -22,7 +22,6 @@ from .call_content import CallContent, parsed
 from .conversation import ConversationTurn, TurnRole
 from .team import Team
 
-_THINKING = re.compile(r"\s*<(think|thinking)>(.*?)</\1>\s*", re.DOTALL)  # open models think inside their text
 _OF_MODEL = ("assistant", "tool_call")
 _ROLES: dict[str, TurnRole] = {"assistant": "model", "system": "system", "user": "user"}
 _STATES = {
@@ -97,7 +96,7 @@ class Transcript:
         """Adds the turns of one model call: its prompt's new messages, its answer, and the tools it asks for."""
         self._restore_order(depth=step.depth, before=len(self._turns))
         self.totals = self.totals.plus_first_cost(receipt)
-        thinking, text = _split_thinking(content.answer.text)
+        thinking, text = split_thoughts(content.answer.text)
         turn = ConversationTurn(role="model", text=text, thinking=content.answer.thinking or thinking)
         _describe(turn, index, step)
         if receipt.replayed:
@@ -178,7 +177,7 @@ class Transcript:
         turn = ConversationTurn(role=_ROLES[part.role], text=part.text, images=part.images, depth=depth)
         if part.role == "assistant":
             turn.notes.append(FROM_PROMPT)
-            turn.text = self._beyond_answer(_split_thinking(part.text)[1])
+            turn.text = self._beyond_answer(split_thoughts(part.text).answer)
             if not turn.text:
                 self._note(part, self._latest_answer)
                 return self._latest_answer
@@ -321,19 +320,11 @@ def _key_of(part: PromptPart) -> Hashable:
         return part.role, part.name, json.dumps(_arguments_in(part.text), sort_keys=True)
     if part.role == "tool_result":
         return part.role, part.id, part.text
-    return _squeezed(_split_thinking(part.text)[1]), part.images
+    return _squeezed(split_thoughts(part.text).answer), part.images
 
 
 def _squeezed(text: str) -> str:
     return "".join(text.split())
-
-
-def _split_thinking(text: str) -> tuple[str, str]:
-    thoughts, end = [], 0
-    while found := _THINKING.match(text, end):
-        thoughts.append(found[2].strip())
-        end = found.end()
-    return "\n\n".join(thoughts), text[end:]
 
 
 def _shown_arguments(text: str) -> dict[str, Any]:
