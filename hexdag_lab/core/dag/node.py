@@ -670,7 +670,8 @@ def node(fn: Callable[..., Any] | None = None, /, **options: Any) -> Any:
         in_model: A pydantic model of its input.
         out_model: A pydantic model of its result.
         cache: If True, a result of the same code and inputs is reused, also from another run.
-        effects: Whether it changes something outside the run. Its results are then never reused.
+        effects: Whether it changes something outside the run. Its results are then never reused. If a crash cuts
+            it off, it fails, unless it has `retries`, safe points or marked actions.
         durable: True: it is finished only when the result is saved. False: the result is never saved. None: it is saved
             in the background.
         exclusive: The name of a lease that the node holds while it runs.
