@@ -90,7 +90,7 @@ class QuestionHandle(QuestionView):
             value: An option, free text, or the data of its form as a dict, JSON text or an instance.
             via: Where the answer was given, for the audit.
             seen: The `number` of the question that was shown, if it may have been asked again since.
-            result: With "it was done", what the tool is to return, as JSON data.
+            result: With "it was done" or "keep it", what the tool is to return, as JSON data.
 
         Returns:
             None, or a remark that the answer is saved until the lab has a leader.
@@ -101,8 +101,9 @@ class QuestionHandle(QuestionView):
             AlreadyDecided: If the question is not open.
         """
         if result is not ...:
-            if value != WAS_DONE or not self._question.ask.takes_result:
-                text = f"result= goes only with {WAS_DONE!r}, when the lab asks about an action"
+            option = self._question.ask.result_option
+            if not option or value not in (option, WAS_DONE):
+                text = f"result= goes only with {option or WAS_DONE!r}, when the lab asks about an action"
                 raise InvalidAnswer(text, rule="invalid-answer", fix="leave it out")
             value = {WAS_DONE: result}
         message = ms.AnswerQuestion(time.time(), self._id, name_of(by), self.written(value), via, seen)

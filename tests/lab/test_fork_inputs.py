@@ -92,7 +92,7 @@ def test_a_planned_team_repeats_no_action_and_is_replanned_only_after_an_unmet_c
     assert autumn.wait(60)["write"] == "autumn"
     assert (log.read_text().split(), occasions) == (["spring", "autumn"], ["plan"])
     (question,) = run.fork(inputs={"season": "Spring"}).wait_for_inbox(60)
-    assert "Was send(text='spring') done?" in str(question)
+    assert "send(text='spring') is already done." in str(question)
     assert log.read_text().split() == ["spring", "autumn"]
     winter = run.fork(inputs={"season": "winter"})
     winter.wait_for_inbox(60)[0].vote(lab.owner, "approve")

@@ -12,7 +12,7 @@ from random import Random
 
 import hexdag_lab as hx
 from hexdag_lab.core.machine.proposals.holding import CANCEL
-from hexdag_lab.core.runs.question import RUN_AGAIN, WAS_DONE
+from hexdag_lab.core.runs.question import KEEP_IT, RUN_AGAIN, WAS_DONE
 from hexdag_lab.lab.question import QuestionHandle
 
 DESK = "tickets"
@@ -66,7 +66,7 @@ def note_vote(witness: Path, proposal: hx.ProposalHandle, choice: str) -> None:
 
 def answer(witness: Path, question: QuestionHandle, by: str, draw: Random) -> None:
     """Whether an action was done, people look up in the book."""
-    if WAS_DONE not in question.options:
+    if not {WAS_DONE, KEEP_IT} & set(question.options):
         question.answer(by, draw.choice([option for option in question.options if option != CANCEL]))
         return
     tool = "refund" if "refund(" in question.text else "greet"

@@ -161,7 +161,7 @@ def test_off_the_record_needs_one_vote_and_a_superseded_action_is_asked_about(la
     request(lab).answer(ME, "it was done")
     assert result(run) == ["receipt 5", "receipt 2"]
     run.reload(seat("14C"), rerun=True)
-    assert list(request(lab).options) == ["it was done", "run it again", "it failed"]
+    assert list(request(lab).options) == ["keep it", "do it again"]
 
 
 def test_another_customer_does_not_get_the_first_ones_action(lab, book):

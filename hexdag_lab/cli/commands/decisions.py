@@ -67,7 +67,7 @@ def add(commands: Commands) -> None:
     test.add_argument("--by", default=None, help="the person who tests it; default: your login name")
     answer = commands.add("answer", _answer, "answer a node's question", "question")
     answer.add_argument("value", help="one of its options, free text, or JSON for a form")
-    answer.add_argument("--result", default="", help="with 'it was done': what the tool returns, as JSON or text")
+    answer.add_argument("--result", default="", help="with 'it was done' or 'keep it': the result, as JSON or text")
     answer.add_argument("--all", action="store_true", help="also answer the open questions with the same cause")
     answer.add_argument("--by", default=None, help="the agent who answers; default: your login name")
     answer.add_argument(

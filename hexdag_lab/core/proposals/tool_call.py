@@ -39,6 +39,21 @@ class EarlierCall:
 
 
 @record
+class RepeatedCall:
+    """Says that a call equals one that has run in its scope."""
+
+    is_done: bool  #: otherwise, the outcome of that one is unknown
+    asked_by: str = ""  #: who has answered that it should run again; empty if nobody was asked
+
+    @property
+    def warning(self) -> str:
+        verb = "has already run" if self.is_done else "may have run already"
+        if not self.asked_by:
+            return f"This call {verb}, and an approval repeats it"
+        return f"This call {verb}, and {self.asked_by} has asked to repeat it"
+
+
+@record
 class ProposedCall:
     """What voters are shown of a call. A yes covers these arguments, once.
 
@@ -68,6 +83,7 @@ class ProposedCall:
         edited_fields: The edits of messages that have replaced its requests.
         earlier_no: Who has rejected an equal call in the latest such vote, and why.
         later_note: The latest note that its node has read since that no, with its author.
+        repeat: What is known of an equal call that has run before; None if there is none.
     """
 
     node: str
@@ -97,6 +113,7 @@ class ProposedCall:
     earlier_no: str = ""
     read_messages: tuple[str, ...] = ()
     later_note: str = ""
+    repeat: RepeatedCall | None = None
 
     def without_text(self) -> ProposedCall:
         """Return it for those who do not vote on it."""

@@ -16,6 +16,9 @@ from hexdag_lab.core.base.wording import shortened
 MOST_FAULTS = 5  #: that a refusal names
 #: The options of a question about an action.
 WAS_DONE, RUN_AGAIN, HAS_FAILED = "it was done", "run it again", "it failed"
+#: The options if the lab has recorded the action as done. The three above are still taken.
+KEEP_IT, DO_AGAIN = "keep it", "do it again"
+KEEP_OR_REPEAT = "Keep it, or do it again?"
 
 
 @record
@@ -34,6 +37,7 @@ class Ask:
     doubt    why that call is in doubt;  cause  identifies that. A node's questions with one cause share a card
     covers_all  whether the answer holds for all calls of its node with that cause, also for those still to come
     watcher  if the lab asks, and not the node: the agent that holds the nodes below it, and has failed with `error`
+    is_about_done  whether it is about an action that the lab has recorded as done
     """
 
     text: str
@@ -54,6 +58,19 @@ class Ask:
     covers_all: bool = False
     watcher: str = ""
     error: str = ""
+    is_about_done: bool = False
+
+    @property
+    def accepted(self) -> tuple[Any, ...]:
+        """The options, and the answers that it takes without offering them."""
+        return (*self.options, WAS_DONE, RUN_AGAIN, HAS_FAILED) if self.is_about_done else self.options
+
+    @property
+    def result_option(self) -> str:
+        """The option with which a person can give the result of an action; empty if there is none."""
+        if not self.takes_result:
+            return ""
+        return KEEP_IT if self.is_about_done else WAS_DONE
 
 
 @record
@@ -76,6 +93,11 @@ class Question:
     by: str = ""
     via: str = ""
     answered_at: float | None = None
+
+
+def asks_for_repeat(answer: str | None) -> bool:
+    """Whether an answer about an action, as JSON text, lets it run again."""
+    return answer in (json.dumps(RUN_AGAIN), json.dumps(DO_AGAIN))
 
 
 def same_question(one: Ask, other: Ask, *, any_text: bool = False) -> bool:
@@ -126,7 +148,7 @@ def misfit(ask: Ask, text: str) -> str:
     if ask.takes_result and isinstance(value, dict) and list(value) == [WAS_DONE]:
         return ""
     if ask.options:
-        fits = any(type(option) is type(value) and option == value for option in ask.options)
+        fits = any(type(option) is type(value) and option == value for option in ask.accepted)
         return "" if fits else f"{shortened(repr(value), 60)} is none of {', '.join(map(str, ask.options))}"
     if ask.form:
         return _misfit_of_form(json.loads(ask.form), value)
@@ -153,8 +175,8 @@ def chosen(ask: Ask, value: Any) -> Any:
     if not isinstance(value, str):
         return value
     if ask.options:
-        exact = [option for option in ask.options if option == value or str(option) == value.strip()]
-        alike = [option for option in ask.options if str(option).lower() == value.strip().lower()]
+        exact = [option for option in ask.accepted if option == value or str(option) == value.strip()]
+        alike = [option for option in ask.accepted if str(option).lower() == value.strip().lower()]
         return next(iter(exact or (alike if len(alike) == 1 else [])), value)
     if ask.form and json.loads(ask.form).get("type") != "string":
         try:

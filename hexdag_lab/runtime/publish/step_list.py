@@ -49,6 +49,7 @@ class RecordedStep:
         changing: The fields of `injected` that have differed twice from its requests, so that no yes covers them.
         message: For a receive, the key of the case that it has got; empty if none came.
         speaker: The name of the agent that has taken it, as in `ModelCall`; empty if none is known.
+        repeat_warning: If it was put to the vote although an equal call had run, a sentence that says so.
         began: In unix seconds; None if it is not `recorded`. So is `ended`, also while it waits or runs.
         waited: The seconds from `began` on that it has waited for people or a message.
     """
@@ -82,6 +83,7 @@ class RecordedStep:
     is_sent: bool = False
     message: str = ""
     speaker: str = ""
+    repeat_warning: str = ""
     began: float | None = field(default=None, compare=False)
     ended: float | None = field(default=None, compare=False)
     waited: float = field(default=0.0, compare=False)

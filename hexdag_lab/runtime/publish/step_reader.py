@@ -175,6 +175,7 @@ class StepReader:
             id=entry.id,
             request=entry.request,
             speaker=intent.speaker,
+            repeat_warning=self._repeat_warning(entry),
             why_no_text=why,
         )
         step = self._with_times(step, entry)
@@ -183,6 +184,12 @@ class StepReader:
         if outcome.state != "done" or step.is_sent:
             return replace(step, error=outcome.fault if why else outcome.error)
         return step if why else self._with_result(step, outcome)
+
+    def _repeat_warning(self, entry: StepEntry) -> str:
+        request = self._state.proposals.get(entry.request)
+        if request is None or request.call is None or request.call.repeat is None:
+            return ""
+        return f"{request.call.repeat.warning}."
 
     def _with_times(self, step: RecordedStep, entry: StepEntry) -> RecordedStep:
         """A call that needs a vote begins with its request."""

@@ -16,7 +16,7 @@ from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.proposals.other_results import rerun_from_scratch, run_again
 from hexdag_lab.core.machine.steps.other_scopes import SAME_CASES
-from hexdag_lab.core.runs.question import HAS_FAILED, RUN_AGAIN, WAS_DONE
+from hexdag_lab.core.runs.question import HAS_FAILED, KEEP_IT, RUN_AGAIN, WAS_DONE, asks_for_repeat
 from hexdag_lab.core.votes.ballot import Choice
 from hexdag_lab.core.votes.policies.earned_trust import EarnedTrust
 from hexdag_lab.core.votes.policies.people import OwnerDecides
@@ -134,7 +134,7 @@ class DeskPeople:
             self._ledger.same_cases.add(question.node)
         elif question.ask.step:
             self._apply_answer(answer.question, answer.value, question.ask.step)
-        if question.ask.covers_all and answer.value == json.dumps(RUN_AGAIN):
+        if question.ask.covers_all and asks_for_repeat(answer.value):
             self._shared_repeats[question.node] = question.id
 
     def _note_shared_answer(self, event: ev.StepReached) -> None:
@@ -152,9 +152,9 @@ class DeskPeople:
     def _apply_answer(self, question: str, value: str | None, step: str) -> None:
         ledger = self._ledger
         action = ledger.actions[step]
-        if value == json.dumps(WAS_DONE):
+        if value in (json.dumps(WAS_DONE), json.dumps(KEEP_IT)):
             ledger.declared_done.add(action)
-        elif value in (json.dumps(RUN_AGAIN), json.dumps(HAS_FAILED)):  # what has failed may be tried again
+        elif asks_for_repeat(value) or value == json.dumps(HAS_FAILED):  # what has failed may be tried again
             ledger.repeats.give(action, question)
             ledger.note_review(action.scope)
         if value == json.dumps(HAS_FAILED):

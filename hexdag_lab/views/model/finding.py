@@ -21,6 +21,7 @@ from hexdag_lab.core.dag.tasks import task_of
 from hexdag_lab.core.machine import rules
 from hexdag_lab.core.machine.answers import computes, has_other_figures, standing_answer
 from hexdag_lab.core.machine.explain import answers as answer_words
+from hexdag_lab.core.machine.explain.forgotten_actions import describe_left_out
 from hexdag_lab.core.machine.explain.outdated import why_outdated
 from hexdag_lab.core.machine.hiding import may_quote_hidden
 from hexdag_lab.core.machine.notes.older import dated_notes
@@ -68,7 +69,7 @@ HIDDEN = "Not shown, because of preview=False."
 NO_PREVIEW = "Nothing of this result is shown."
 NO_RESULT = "An input has changed since, so its code runs only after a yes."
 AFTER_FAILED_VOTE = "Mend that agent, and then send a note such as “Answer again” to get its review."
-HAS_ACTED = "has acted earlier"  #: the mark of a node that did not run this time
+HAS_ACTED = "has acted earlier"  #: the mark of a node whose outcome leaves out what it did before
 UNSEEN = "nobody has reviewed this result"
 NO_PICTURES = "could not see the pictures"
 BEFORE_RULES = "written before the rules changed"
@@ -117,6 +118,8 @@ def finding_line(view: RunView, node: str) -> FindingLine:
     line["text"] = clean(masked_words(text), MAX_LINE)
     if line["state"] == "done":
         line["mark"] = _mark(state, node, answer)
+        if not line["mark"] and describe_left_out(state, node):
+            line["mark"] = HAS_ACTED
         if not line["mark"] and output_of_node(state, node, run_view.reader_of(view)).warnings:
             line["mark"] = WARNS
     elif line["state"] == "skipped" and _has_acted(state, node):
@@ -137,6 +140,8 @@ def _has_acted(state: RunState, node: str) -> bool:
 def finding_of(view: RunView, node: str) -> NodeFinding:
     """Return the finding of any node. While its answer is voted on, that is the proposed one."""
     finding = _present_finding(view, node)
+    if finding["state"] in ("done", "failed") and (earlier_actions := describe_left_out(view.state, node)):
+        finding["cautions"].append(earlier_actions)
     if not finding["is_hidden"] and (before := before_note(view, node)) is not None:
         add_earlier_answer(finding, _present_finding(before.view, node), before.headline)
     return finding

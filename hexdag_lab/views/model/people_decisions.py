@@ -13,7 +13,7 @@ from hexdag_lab.core.machine.discussion.events import TurnBegan
 from hexdag_lab.core.machine.hiding import is_private
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
-from hexdag_lab.core.runs.question import WAS_DONE, Ask, Question
+from hexdag_lab.core.runs.question import Ask, Question
 
 from .findings import MAX_REASON, MAX_TITLE, PersonDecision, decisions_of_people, node_title
 from .plan_title import shown_title
@@ -82,8 +82,9 @@ def _answer(state: RunState, answer: ev.QuestionAnswered | Question, ask: Ask, a
     title = node_title(state.dag, answer.node)
     value = json.loads(answer.value or "null")
     if ask.takes_result:  # its text and the given result are as private as the call's arguments
-        option = value if isinstance(value, str) else WAS_DONE
-        return _decision(at, answer.by, "answered", f"whether an action of {title} was done", option)
+        option = value if isinstance(value, str) else ask.result_option
+        subject = f"whether an action of {title} {'is done again' if ask.is_about_done else 'was done'}"
+        return _decision(at, answer.by, "answered", subject, option)
     if is_private(state, answer.node):
         return _decision(at, answer.by, "answered", f"a question of {title}", "")
     text = value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)

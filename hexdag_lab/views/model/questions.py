@@ -11,7 +11,7 @@ from hexdag_lab.core.machine.explain.dry_runs import marked
 from hexdag_lab.core.machine.questions.questions import may_answer, text_for
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.steps.record import StepEntry
-from hexdag_lab.core.runs.question import WAS_DONE, Question
+from hexdag_lab.core.runs.question import Question
 from hexdag_lab.runtime.publish.run_view import Read
 from hexdag_lab.support.typed_values import json_or_text
 
@@ -71,7 +71,7 @@ def question_card(state: RunState, question: Question, viewer: str = "", read: R
         question.id, state.run, question.node, text, tuple(map(str, ask.options)),
         json.dumps(_example(json.loads(ask.form)), ensure_ascii=False) if ask.form else "",
         to, viewer in to, tuple(notes), wording.clean(ask.default or "", 80), question.due, question.number,
-        item_name(ask.item), WAS_DONE if ask.takes_result else "", item_noun(state, question.node),
+        item_name(ask.item), ask.result_option, item_noun(state, question.node),
         _asker(state, question),
     )  # fmt: skip
 
@@ -110,12 +110,18 @@ def asked(state: RunState, viewer: str = "") -> list[dict[str, Any]]:
 
 
 def _doubt_data(question: Question, steps: list[StepEntry], *, may_read: bool) -> dict[str, Any]:
-    """The calls that wait for an answer to "was it done?". Other questions have none."""
+    """The calls that wait for an answer to "was it done?", or to "keep it?". Other questions have none."""
     ask = question.ask
     steps = sorted(steps, key=lambda step: step.seq) if ask.takes_result else []
     calls = [_doubted_call(step, question.at, may_read=may_read) for step in steps[:MAX_ROWS]]
     doubt = f"{ask.doubt}." if ask.doubt else ask.text  # earlier releases have recorded only the whole text
-    return {"doubt": visible(doubt), "covers_all": ask.covers_all, "calls": calls, "more": len(steps) - len(calls)}
+    return {
+        "doubt": visible(doubt),
+        "covers_all": ask.covers_all,
+        "is_about_done": ask.is_about_done,
+        "calls": calls,
+        "more": len(steps) - len(calls),
+    }
 
 
 def _doubted_call(step: StepEntry, at: float, *, may_read: bool) -> DoubtedCall:

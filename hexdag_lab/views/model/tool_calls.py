@@ -104,9 +104,10 @@ def card_key(state: RunState, proposal: Proposal) -> str:
     call = proposal.call
     if call is None or proposal.terminal:
         return proposal.id
+    kind = call.name if call.repeat is None else f"{call.name} again"  # no "Approve all" for new calls covers a repeat
     if call.item is not None or call.earlier is not None:  # items, and "All were done", belong to one node
-        return f"{state.run} {call.node} {call.name}"
-    return f"{state.run} {call.name}"
+        return f"{state.run} {call.node} {kind}"
+    return f"{state.run} {kind}"
 
 
 def calls_data(state: RunState, proposals: Sequence[Proposal], viewer: str) -> ToolCallsData:
@@ -223,6 +224,8 @@ def call_row(state: RunState, proposal: Proposal, viewer: str, read: Read = read
         why_no_edit = visible(str(why_not_editable(state, proposal, viewer) or ""))
     why_person = call.needs_person if electorate is None else electorate.needs_person
     warnings = [f"Only a person may decide ({visible(why_person)})"] if why_person else []
+    if call.repeat is not None and not proposal.terminal:
+        warnings.insert(0, visible(call.repeat.warning))
     if cancel := cancel_warning(state, proposal):
         warnings.insert(0, cancel)
     if call.injected:

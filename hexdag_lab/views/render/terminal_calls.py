@@ -19,7 +19,7 @@ from hexdag_lab.core.machine.proposals.call_ballots import why_not_editable
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.steps.doubts import with_same_cause
 from hexdag_lab.core.proposals.proposal import Proposal
-from hexdag_lab.core.runs.question import WAS_DONE, Question
+from hexdag_lab.core.runs.question import KEEP_OR_REPEAT, WAS_DONE, Question
 from hexdag_lab.core.runs.steps import MAX_ARGUMENTS, call_text
 from hexdag_lab.runtime.publish.case_so_far import case_so_far
 from hexdag_lab.runtime.publish.run_view import Read, RunView
@@ -202,7 +202,10 @@ def doubts_card(
     parts: list[RenderableType] = [Text(visible(f"{question.ask.doubt}."), "yellow"), table]
     if more := len(steps) - table.row_count:
         parts.append(Text(f"and {more:,} more: hexdag-lab inbox --full", "dim"))
-    title = Text(f"Were these {len(steps):,} calls of {question.node} done?", "bold")
+    calls = f"{len(steps):,} calls of {question.node}"
+    title = Text(f"Were these {calls} done?", "bold")
+    if question.ask.is_about_done:
+        title = Text(f"{calls} are already done. {KEEP_OR_REPEAT}", "bold")
     card = Panel(Group(*parts), title=title, title_align="left", width=width, border_style="yellow")
     commands = [f"hexdag-lab answer {question.id} '{option}'" for option in question.ask.options]
     if len(requests) > 1:

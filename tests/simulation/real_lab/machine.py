@@ -21,7 +21,7 @@ from tests.tools.desk import ME, PATIENCE, Kernel
 
 AMOUNTS = (10, 20, 30, 60, 70, 80)  #: few, so that tickets are often equal
 MAX_DECISIONS = 100  #: after which a run that still asks will never end
-WAS_DONE, SAME_CASES = "it was done", "same cases"
+WAS_DONE, KEEP_IT, SAME_CASES = "it was done", "keep it", "same cases"
 
 
 def move(weight):
@@ -304,7 +304,7 @@ class Machine:
         request = self.random.choice(inbox)
         if not is_question(request):
             self.vote(request)
-        elif WAS_DONE in request.options:
+        elif {WAS_DONE, KEEP_IT} & set(request.options):
             self.say_whether_done(request)
         else:  # questions about keys are answered at once, so a call has moved
             self.answer(request, SAME_CASES)
@@ -327,10 +327,11 @@ class Machine:
         order = self.oracle.last_order(step.place.item, step.name)
         require(order, "needless", f"the bank never got {step.name} for {step.place.item}: {question.text}")
         booked = self.oracle.booked(step.place.item, step.name)
+        keep = KEEP_IT if KEEP_IT in question.options else WAS_DONE
         if any(each.arguments == json.loads(step.arguments) for each in booked) or order.receipt:
-            self.answer(question, WAS_DONE)
+            self.answer(question, keep)
         else:
-            self.answer(question, self.random.choice([each for each in question.options if each != WAS_DONE]))
+            self.answer(question, self.random.choice([each for each in question.options if each != keep]))
 
     def vote(self, proposal):
         key, tool, arguments = proposal.step.item, proposal.step.name, proposal.step.arguments

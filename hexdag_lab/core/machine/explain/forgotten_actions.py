@@ -76,6 +76,26 @@ def forgotten_actions(state: RunState) -> list[tuple[StepEntry, int]]:
     return [(entry, version) for entry, version in begun if not _is_followed(entry, last_reached)]
 
 
+def _left_out_actions(state: RunState, node: str) -> list[StepEntry]:
+    """Return the finished actions that an ended node has not reached since a note, or was not allowed to repeat."""
+    steps = state.steps
+    if node not in steps.actors:
+        return []
+    actions = [entry for entry, _ in forgotten_actions(state)] if node in steps.note_restarts else []
+    calls = filter(None, (proposal.call for proposal in state.proposals.values()))
+    for name in {call.scope for call in calls if call.node == node and call.repeat is not None}:
+        scope = steps.scope(node, name)
+        rejected_keys = (key for key, id_ in scope.requests.items() if steps.entries[id_].state == "rejected")
+        actions += filter(None, (steps.last_action(scope.tools.get(key, "")) for key in rejected_keys))
+    return [entry for entry in actions if entry.node == node and entry.state == "done"]
+
+
+def describe_left_out(state: RunState, node: str) -> str:
+    """Say which of its earlier actions a node's outcome does not account for; empty if there are none."""
+    actions = _left_out_actions(state, node)
+    return safe_line(f"It has called {_tools_text(actions)} earlier, and that was not undone.") if actions else ""
+
+
 def _names_of(entry: StepEntry) -> Iterator[tuple[str, ...]]:
     """Yield what a step shares with its replays, its other wordings and its further tries."""
     yield "origin", entry.origin
@@ -132,6 +152,8 @@ def risks_of_note(state: RunState, node: str) -> list[str]:
     tools_by_node = {name: _tools_text(note_restarts.actions_at_stake(state, name)) for name in actors}
     if calls := [f"{name} has called {tools}" for name, tools in tools_by_node.items() if tools]:
         risks.append(f"{listed(calls, most=MAX_NAMED)}. A note undoes nothing, but the new result may leave that out.")
+    if any(tools for name, tools in tools_by_node.items() if name != node):
+        risks.append("If a node below makes such a call again, the lab will ask whether to keep it, or to do it again.")
     return list(map(safe_line, risks))
 
 

@@ -10,8 +10,10 @@ from .alert import Alert
 
 def repeat_alert(state: RunState, proposal: Proposal) -> Alert | None:
     call = proposal.call
-    if call is None or not call.done_before or proposal.terminal:
+    if call is None or proposal.terminal or not (call.done_before or call.repeat):
         return None
     details = [] if call.is_private else [f"done before: {text}" for text in call.done_before]
     headline = "This call differs from what was done before, so an approval may repeat an action."
+    if call.repeat is not None:
+        headline = f"{call.repeat.warning}."
     return Alert(kind="repeat", tone="warn", headline=headline, details=details)

@@ -85,7 +85,10 @@ def describe_objections(proposal: Proposal) -> str:
 
 def rejection_text(proposal: Proposal) -> str:
     """Return what the model is told instead of the tool's result, with the voters' reasons."""
-    return f"This call was rejected, and did not run. {describe_objections(proposal) or proposal.why}"
+    outcome = "did not run"
+    if proposal.call is not None and proposal.call.repeat is not None and proposal.call.repeat.is_done:
+        outcome = "did not run again. It has run before, and that was not undone"
+    return f"This call was rejected, and {outcome}. {describe_objections(proposal) or proposal.why}"
 
 
 _OBJECTIONS = {Choice.REJECT: "said no", Choice.REQUEST_CHANGES: "asks for changes"}

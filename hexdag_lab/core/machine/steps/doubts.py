@@ -7,7 +7,16 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from hexdag_lab.core.runs.injected_fields import list_fields
-from hexdag_lab.core.runs.question import HAS_FAILED, RUN_AGAIN, WAS_DONE, Ask, Question
+from hexdag_lab.core.runs.question import (
+    DO_AGAIN,
+    HAS_FAILED,
+    KEEP_IT,
+    KEEP_OR_REPEAT,
+    RUN_AGAIN,
+    WAS_DONE,
+    Ask,
+    Question,
+)
 from hexdag_lab.core.runs.steps import StepIntent, call_text
 
 from .passes import ScopePass, short_digest
@@ -79,13 +88,19 @@ def is_harmless_to_repeat(current: ScopePass, recorded: StepEntry, now: float) -
 
 
 def ask_about(current: ScopePass, recorded: StepEntry, intent: StepIntent, doubt: Doubt) -> Ask:
-    """Builds the question whether an action in doubt was done, has failed or should run again."""
-    text = f"Was {call_text(intent.name, '')} done? {doubt.text}."
+    """Build the question whether an action was done. If the record says so, it is only whether to repeat it."""
+    call = call_text(intent.name, "")
+    is_done = recorded.state == "done"
+    text = f"Was {call} done? {doubt.text}."
+    options: tuple[str, ...] = (WAS_DONE, RUN_AGAIN, HAS_FAILED)
+    if is_done:
+        text = f"{call} is already done. {KEEP_OR_REPEAT} {doubt.text}."
+        options = (KEEP_IT, DO_AGAIN)
     if doubt.covers_all:
         text = f"{text} Your answer holds for all such calls of {current.node}."
     return Ask(
         text,
-        (WAS_DONE, RUN_AGAIN, HAS_FAILED),
+        options,
         item=intent.place.item,
         needs_person=True,
         takes_result=True,
@@ -94,6 +109,7 @@ def ask_about(current: ScopePass, recorded: StepEntry, intent: StepIntent, doubt
         doubt=doubt.text,
         cause=_cause_of(current, doubt),
         covers_all=doubt.covers_all,
+        is_about_done=is_done,
     )
 
 

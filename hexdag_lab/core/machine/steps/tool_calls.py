@@ -22,9 +22,9 @@ from hexdag_lab.core.machine.queues.retries import earlier_in_other_stage
 from hexdag_lab.core.machine.queues.table import queue_of, records_of
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
-from hexdag_lab.core.proposals.tool_call import EarlierCall, ProposedCall
+from hexdag_lab.core.proposals.tool_call import EarlierCall, ProposedCall, RepeatedCall
 from hexdag_lab.core.runs.injected_fields import differing_fields, list_fields, uncovered_fields
-from hexdag_lab.core.runs.question import HAS_FAILED, RUN_AGAIN, WAS_DONE, Question
+from hexdag_lab.core.runs.question import HAS_FAILED, WAS_DONE, Question, asks_for_repeat
 from hexdag_lab.core.runs.result_metrics import is_hidden
 from hexdag_lab.core.runs.steps import MAX_ARGUMENTS, StepGrant, StepIntent, StepOutcome, StepPlace, call_text
 from hexdag_lab.core.runs.value import ValueRef
@@ -223,14 +223,14 @@ class AnnouncedCall(AnnouncedStep):
             return self.wait_for(question.id)
         if question.value == json.dumps(HAS_FAILED):
             return self._take_as_failed(recorded, question)
-        if question.value != json.dumps(RUN_AGAIN):
+        if not asks_for_repeat(question.value):
             return self._take_as_done(recorded, question)
         if is_same_call and is_approved:
             approved_by = tuple(dict.fromkeys((*recorded.approved_by, question.by)))
             return self._run(recorded.call, approved_by=approved_by, request=question.id)
         left_out = self.current.left_out() if recorded.is_superseded else []  # they had followed in its place
         if needs_vote:
-            return self._put_to_vote(left_out)
+            return self._put_to_vote(left_out, repeat=RepeatedCall(recorded.state == "done", question.by))
         supersedes = tuple(entry.id for entry in left_out)
         key = new_idempotency_key(self.step.state, self.intent)
         return self._run(key, approved_by=(question.by,), request=question.id, supersedes=supersedes)
@@ -310,7 +310,9 @@ class AnnouncedCall(AnnouncedStep):
         self._drop_old_request()
         return self.record("running", call=call, **fields)
 
-    def _put_to_vote(self, left_out: list[StepEntry], earlier: EarlierCall | None = None) -> StepGrant:
+    def _put_to_vote(
+        self, left_out: list[StepEntry], earlier: EarlierCall | None = None, *, repeat: RepeatedCall | None = None
+    ) -> StepGrant:
         """Opens a vote on the call. `left_out` are the earlier actions that this pass has not repeated."""
         intent = self.intent = replace(self.intent, correction=None)
         differs = bool(left_out or earlier)
@@ -353,11 +355,17 @@ class AnnouncedCall(AnnouncedStep):
             speaker=intent.speaker,
             earlier_no=earlier_no,
             later_note=describe_later_note(self.step.state, self.node, rejected_steps[0]) if rejections else "",
+            repeat=repeat or self._unasked_repeat(),
         )
         if intent.place.stage:
             call = self._with_messages(call)
         self.record("waiting", request=open_tool_vote(self.step, call))
         return self._follow_vote(self.step.state.steps.entries[intent.id])
+
+    def _unasked_repeat(self) -> RepeatedCall | None:
+        """Return the repeat of a finished action that no longer counts, as after `rerun(actions=True)`."""
+        action = self.step.state.steps.last_action(self.current.scope.tools.get(self.intent.key, ""))
+        return RepeatedCall(is_done=True) if action is not None and action.state == "done" else None
 
     def _with_messages(self, call: ProposedCall) -> ProposedCall:
         state = self.step.state

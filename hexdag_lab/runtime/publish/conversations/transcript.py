@@ -294,6 +294,7 @@ def _describe(turn: ConversationTurn, index: int, step: RecordedStep) -> None:
     turn.began, turn.ended, turn.waited, turn.cost = step.began, step.ended, step.waited, step.cost
     turn.is_estimate, turn.replayed = step.is_estimate, step.replayed
     turn.error = step.error or ""
+    turn.warning = step.repeat_warning or turn.warning
     turn.state = step.state if step.recorded else ""
     if step.state in _STATES:
         turn.notes.append(_STATES[step.state])

@@ -38,7 +38,7 @@ def sent_back(serve, tmp_path, monkeypatch):
             run.wait_for_inbox(60)[0].vote("dana", "request_changes", "add the units up")
             (request,) = run.wait_for_inbox(60)
             if isinstance(request, QuestionHandle):  # the new conversation has other steps before the same action
-                assert request.text.startswith("Was mail(text='hello') done?")
+                assert request.text.startswith("mail(text='hello') is already done.")
                 request.answer("dana", "it was done")
                 (request,) = run.wait_for_inbox(60)
             return request, analyst.asked, executions(tmp_path / "witness")
