@@ -98,7 +98,7 @@ def test_a_node_that_may_not_repeat_its_action_is_marked_as_having_acted(repeati
     assert ("It has run before" in result(run, "pay_back")) == is_rejected
     finding = finding_of(run.view, "pay_back")
     assert (finding["mark"], bool(finding["cautions"])) == (HAS_ACTED if is_rejected else "", is_rejected)
-    assert (HAS_ACTED in run.report(tmp_path / "report.html").read_text()) == is_rejected
+    assert ("has called refund earlier" in run.report(tmp_path / "report.html").read_text()) == is_rejected
 
 
 def test_a_rerun_with_actions_says_that_its_request_is_a_repeat(lab, book):
