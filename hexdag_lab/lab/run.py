@@ -791,7 +791,7 @@ class Run:
             fn: The function as it is now.
             by: The proposer. Defaults to the lab's owner.
             reason: Why the change is wanted.
-            rerun: Whether a finished node runs again, with all nodes that depend on it.
+            rerun: Whether a finished node runs again, and the nodes below it, as after `rerun`.
             in_reply_to: An earlier proposal of the same proposer that this one replaces.
             title: The heading of its card.
 
