@@ -55,7 +55,7 @@ def test_a_memo_is_told_once_and_then_marked_for_its_reviewer(lab, serve, analys
 def test_an_explanation_begins_with_the_numbers_that_are_not_in_the_result(lab, serve):
     words = "We sold 4,870 units, or 612 without the 1,300 returns."
     add_analyst(lab, serve, python(TOTAL), words)
-    add_writer(lab, serve, TRUE)
+    add_writer(lab, serve, TRUE, votes=False)
     run = start(lab)
     run.wait(30)
     assert (
