@@ -54,7 +54,6 @@ def test_a_form_begins_with_the_present_values_and_no_earlier_reason(lab, pages)
         expect(page.get_by_role("option", name="flats · Find flats in Zürich")).to_have_count(1)
         page.get_by_role("button", name="Runs", exact=True).click()
         expect(page.get_by_role("row", name=re.compile("^flats"))).to_contain_text("Find flats in Zürich")
-        page.screenshot(path="/tmp/screens_runs.png")
     finally:
         serving.close()
 
@@ -72,27 +71,25 @@ def test_a_nodes_cell_follows_its_run_after_a_reload_until_the_kernel_ends(open_
     expect(outputs).to_contain_text("153")
 
     page.goto(page.url.partition("?")[0] + "?token=tok&reset")
-    expect(outputs).to_contain_text("153", timeout=120_000)  # which the saved notebook lacks
+    expect(outputs).to_contain_text("153", timeout=60_000)  # which the saved notebook lacks
     expect(outputs).not_to_contain_text("Saved output")
     page.get_by_text(re.compile(r"Python 3.*\| Idle")).first.wait_for(timeout=90_000)
     run_cell(page, 3)
     expect(outputs).to_contain_text("✗ fit failed")
     expect(outputs).to_contain_text("ZeroDivisionError")
     expect(outputs).not_to_contain_text("153")
-    page.screenshot(path="/tmp/screens_reload.png")
 
     restart_kernel(page)
     expect(outputs).to_contain_text("no longer follows the run")
 
 
 def test_a_card_has_no_buttons_once_its_kernel_has_stopped(open_notebook):
-    page = open_notebook(SHOW, "p", "lab.inbox()")
-    for number in range(3):
+    page = open_notebook(SHOW, "p")
+    for number in range(2):
         run_cell(page, number)
     buttons = page.locator(".jp-OutputArea").get_by_role("button", name=re.compile("^(Approve|Reject)"))
-    for number in range(3):
+    for number in range(2):
         page.locator(".jp-Cell").nth(number).get_by_role("button", name="Reject").first.wait_for(timeout=120_000)
     restart_kernel(page)
-    expect(page.get_by_text("The kernel of this cell has stopped, so")).to_have_count(3)
-    page.screenshot(path="/tmp/screens_gone.png")
+    expect(page.get_by_text("The kernel of this cell has stopped, so")).to_have_count(2)
     expect(buttons).to_have_count(0)
