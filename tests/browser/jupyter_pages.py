@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import json
+import os
 import re
+import sys
 from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -12,6 +15,7 @@ import pytest
 
 from .conftest import JupyterLab, Pages, starting
 
+EXTENSION = Path(__file__).parents[2] / "extensions" / "jupyterlab"
 SHOW = """
 import time, hexdag_lab as hx
 lab = hx.Lab(pool="inline", store="memory://", workers=2)
@@ -34,6 +38,23 @@ def notebook(path: Path, *cells: str) -> None:
     ]
     kernel = {"name": "python3", "display_name": "Python 3", "language": "python"}
     path.write_text(json.dumps({"cells": made, "metadata": {"kernelspec": kernel}, "nbformat": 4, "nbformat_minor": 5}))
+
+
+@contextmanager
+def with_side_bar(home: Path, files: Path) -> Iterator[JupyterLab]:
+    """A JupyterLab that finds the extension as its files lie in the repository."""
+    variables = {
+        "PYTHONPATH": os.pathsep.join([str(EXTENSION), *sys.path]),
+        "JUPYTER_PATH": str(EXTENSION / "data" / "share" / "jupyter"),
+        "JUPYTER_CONFIG_PATH": str(EXTENSION / "data" / "etc" / "jupyter"),
+    }
+    with starting(home) as start:
+        yield JupyterLab(start, home, files, **variables)
+
+
+def side_bar(page: Any) -> Any:
+    page.locator('[data-id="hexdag-lab:sidebar"]').click()
+    return page.locator(".hexdag-sidebar")
 
 
 @pytest.fixture(scope="module")

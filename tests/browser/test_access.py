@@ -19,6 +19,7 @@ from tornado.httpclient import HTTPClientError, HTTPRequest
 from tornado.websocket import websocket_connect
 
 from .conftest import Pages, Process, Start, approve_button, lab_script, open_proposals, without_token
+from .keyboard import tab_to
 
 pytestmark = [pytest.mark.timeout(180), pytest.mark.slow]
 
@@ -138,20 +139,15 @@ def test_a_page_of_another_host_cannot_talk_to_the_server(lab_process: Process, 
     assert own == 101
 
 
-def test_keys_decide_in_at_most_three(lab_process: Process, start: Start, pages: Pages) -> None:
+def test_a_colleague_rejects_with_the_keyboard_alone(lab_process: Process, start: Start, pages: Pages) -> None:
     process = start("hexdag-lab", "serve", "--port", "0", "--agent", "marie")
     match = re.search(r"http://127\.0\.0\.1:\d+/\?token=\S+", process.line("token="))
     assert match
     page = pages.open(match.group())
     approve_button(page).wait_for(timeout=60_000)
-    keys = page.get_by_role("checkbox").first
-    keys.uncheck()
-    page.keyboard.press("a")
-    page.wait_for_timeout(500)
-    assert lab_process.child.poll() is None, "turned off, keys do nothing"
-    keys.check()
-    page.keyboard.press("r")
+    tab_to(page.get_by_label("Why"))
     page.keyboard.type("not worth the time")
+    tab_to(page.get_by_role("button", name="Reject"))
     page.keyboard.press("Enter")
     assert "False REJECTED" in lab_process.line("ended")
     page.get_by_text(re.compile("Rejected by marie")).first.wait_for(timeout=15_000)

@@ -13,6 +13,7 @@ from tests.browser.accessibility import axe, faults, settled  # noqa: F401  # a 
 from tests.runtime.kit import until
 
 from .conftest import PHONE, Serving
+from .keyboard import press
 
 pytestmark = [*COMPUTES, pytest.mark.slow, pytest.mark.timeout(300)]
 LONG = TOTAL.replace("    return", "".join(f"    step_{number} = {number}\n" for number in range(90)) + "    return")
@@ -40,17 +41,16 @@ def test_an_answer_is_sent_back_and_the_next_is_approved_by_keyboard(lab, dashbo
         expect(card.locator("strong")).to_have_text("Many.", timeout=120_000)
         expect(card.locator("footer > button")).to_have_text(["Ask for changes", "Reject and end the task", "Approve"])
         expect(card.get_by_role("button", name="Read the rest of the code")).to_be_in_viewport()
-        card.get_by_role("button", name="Ask for changes").press("Enter")
+        press(card.get_by_role("button", name="Ask for changes"))
         expect(card.get_by_role("status")).to_have_text("Say in the text field what should change.")
         card.get_by_label("Reason").fill("Give the most")
-        card.get_by_role("button", name="Ask for changes").press("Enter")
+        press(card.get_by_role("button", name="Ask for changes"))
 
         expect(card.locator("header")).to_contain_text("Answer 2 of at most 3, by analyst")
         expect(card.locator(".diff-line")).to_have_count(len(LONG.splitlines()) + 1)
         expect(card.locator(".diff-line.added mark")).to_have_count(0)  # it is highlighted when it comes into sight
         expect(card.get_by_role("region", name="Reviews")).to_contain_text("Give the most")
         expect(page.locator(".decided")).to_contain_text("Sent back by dana")
-        card.press("a")  # the end of the code has not been in sight
         card.get_by_role("button", name="2 tries").press("Enter")
         expect(card.locator("[data-role=review]")).to_contain_text("Give the most")
         expect(card.locator(".diff-line.added mark")).to_have_text("max")
@@ -58,21 +58,20 @@ def test_an_answer_is_sent_back_and_the_next_is_approved_by_keyboard(lab, dashbo
         assert card.evaluate("(card) => card.scrollWidth <= Math.min(card.clientWidth, innerWidth)")
         page.evaluate(axe)
         assert settled(lambda: faults(page)) == []
-        card.get_by_role("button", name="Approve").press("Enter")
+        press(card.get_by_role("button", name="Approve"))
 
         expect(page.locator(".decided").first).to_contain_text("Approved by dana")
         assert run.result("answer") == 600
     assert (pages.errors, pages.foreign()) == ([], [])
 
 
-def test_the_key_r_rejects_and_ends_the_task_and_sends_nothing_back(lab, dashboard, pages):
+def test_a_rejection_ends_the_task_and_sends_nothing_back(lab, dashboard, pages):
     with ScriptedEndpoint(in_turn(python(TOTAL), "Many.")) as server:
         run = start(lab, server, policy="pair")
         [proposal] = run.wait_for_inbox(120)
         page = pages.open(f"{dashboard}&page=Review&proposal={proposal.id}")
-        page.locator(".answer-card").press("r")
-        page.keyboard.type("Not needed")
-        page.keyboard.press("Enter")
+        page.get_by_label("Reason").fill("Not needed")
+        press(page.get_by_role("button", name="Reject"))
 
         expect(page.get_by_role("status").filter(has_text="Rejected by dana, which ended the task")).to_be_visible()
         until(lambda: "Not needed" in str(run.state.nodes["answer"].failure), "the end of the task")

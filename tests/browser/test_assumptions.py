@@ -16,6 +16,7 @@ from .accessibility import faults
 from .conftest import Serving
 from .jupyter_pages import jupyterlab as jupyterlab
 from .jupyter_pages import open_notebook as open_notebook
+from .keyboard import press
 
 pytestmark = [*COMPUTES, pytest.mark.slow, pytest.mark.timeout(400)]
 SLOW = {"timeout": 120_000}
@@ -45,7 +46,7 @@ def test_the_keyboard_decides_on_the_dashboard(lab, serve, pages, axe, tmp_path)
         expect(line.locator(".moved-result small").first).to_contain_text("now ")  # nothing is decided yet
         assert faults(page, ".assumptions") == []
 
-        line.get_by_role("button", name="Only this answer").press("Enter")
+        press(line.get_by_role("button", name="Only this answer"))
         line.get_by_role("button", name="Follow the other answers again").click(**SLOW)
         line.get_by_role("button", name="174 → 121").click(**SLOW)
         line.get_by_role("button", name="Decide for all").click()

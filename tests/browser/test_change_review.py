@@ -140,7 +140,6 @@ def test_a_review_says_that_it_was_decided_meanwhile_and_takes_no_vote(served, r
     expect(outcome).to_contain_text("Withdrawn")
     expect(outcome).to_be_in_viewport()
     expect(page.locator("[data-act=approve], [data-act=reject], .worded-steps :is(input, textarea)")).to_have_count(0)
-    page.keyboard.press("a")
     assert (proposal.tally.ballots, page.locator("img").count(), pages.errors) == ((), 0, [])
 
 
@@ -218,6 +217,7 @@ def test_remarks_on_steps_are_one_request_for_changes_to_those_nodes(served, run
         page.get_by_role("button", name=f"Remark on {node}").click()
         page.get_by_label(f"What should change in {node}").fill(text)
     page.keyboard.press("Enter")
+    page.get_by_role("button", name="Ask sre for these 2 changes").click()  # it would be gone if Enter had sent them
     expect(page.locator("li:has([data-step=cart_logs]) p.step-remark")).to_contain_text(MARKUP)
     assert proposal.requests == (("dana", f"cart_logs: {MARKUP} · root_cause: Too early", ("cart_logs", "root_cause")),)
     assert (page.locator("img").count(), pages.errors) == (0, [])
@@ -237,6 +237,5 @@ def test_a_rival_stands_beside_it_and_its_victory_ends_the_open_review(served, r
     rival.vote("dana", "approve")
     expect(page.locator(".review > footer")).to_contain_text("In conflict with another change")
     expect(page.get_by_role("button", name="Approve")).to_have_count(0)
-    page.keyboard.press("a")
     assert (proposal.state, proposal.tally.ballots) == ("CONFLICTED", ())
     assert (page.locator("img").count(), pages.errors) == (0, [])

@@ -13,6 +13,7 @@ from tests.tools import shop
 from tests.tools.desk import ME, request
 
 from .conftest import PHONE, Serving
+from .keyboard import press
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(240)]
 
@@ -57,7 +58,7 @@ def test_an_item_is_read_approved_and_rewound_by_keyboard(device, url, pages, ax
         assert talk.evaluate("(talk) => talk.scrollWidth <= Math.min(talk.clientWidth, innerWidth)")
         page.evaluate(axe)
         assert settled(lambda: faults(page)) == []
-        talk.get_by_role("button", name="Approve").press("Enter")
+        press(talk.get_by_role("button", name="Approve"))
         talk.locator("strong", has_text="refunded").wait_for()
         assert talk.locator("[data-role=model]").count() == 1
         talk.get_by_role("button", name="Edit").first.press("Enter")

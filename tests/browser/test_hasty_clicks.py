@@ -70,6 +70,18 @@ def test_a_request_for_changes_is_no_rejection_and_proposing_again_asks_first(la
     expect(page.get_by_text("It needed no further vote, and is applied.")).to_be_visible()
 
 
+def test_beside_the_bar_of_a_vote_the_review_says_that_no_revision_will_come(lab, open_page):
+    lab.add_agent(hx.Agent("scout", role="executor"))
+    lab.add_agent(hx.Agent("critic", vote=lambda context: "approve"))
+    run = lab.start(hx.Dag.of(price), policy=hx.Majority() & hx.OwnerDecides())
+    run.wait(PATIENCE)
+    proposal = run.set_params("price", {"rate": 3}, by="scout")
+    page = open_page(f"page=Review&proposal={proposal.id}")
+    page.get_by_label("Reason").fill("Too dear", timeout=90_000)
+    expect(page.locator(".review > footer .tally")).to_be_visible()
+    expect(page.get_by_text("scout has no reply function")).to_be_visible()
+
+
 def test_a_call_that_arrives_with_the_first_is_listed_with_it(lab, open_page):
     page = open_page("page=Decide")
     page.get_by_text("Nothing waits").wait_for(timeout=90_000)

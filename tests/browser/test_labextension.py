@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import re
 import shutil
 import sys
@@ -13,13 +12,12 @@ from typing import Any
 import pytest
 from playwright.sync_api import expect
 
-from tests.browser.jupyter_pages import SHOW, notebook
+from tests.browser.jupyter_pages import SHOW, notebook, side_bar, with_side_bar
 from tests.runtime.kit import until
 
-from .conftest import JupyterLab, Pages, Process, Start, run_cell, starting
+from .conftest import JupyterLab, Pages, Process, Start, run_cell
 
 pytestmark = pytest.mark.timeout(240)
-EXTENSION = Path(__file__).parents[2] / "extensions" / "jupyterlab"
 SCRIPT = Path(__file__).parent / "lab_script.py"
 BUSY = """
 import time, hexdag_lab as hx
@@ -45,13 +43,8 @@ def home(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture(scope="module")
 def server(home: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[JupyterLab]:
-    """A JupyterLab that finds the extension as its files lie in the repository."""
-    with starting(home) as start:
-        yield JupyterLab(
-            start, home, tmp_path_factory.getbasetemp(), PYTHONPATH=os.pathsep.join([str(EXTENSION), *sys.path]),
-            JUPYTER_PATH=str(EXTENSION / "data" / "share" / "jupyter"),
-            JUPYTER_CONFIG_PATH=str(EXTENSION / "data" / "etc" / "jupyter"),
-        )  # fmt: skip
+    with with_side_bar(home, tmp_path_factory.getbasetemp()) as jupyterlab:
+        yield jupyterlab
 
 
 @pytest.fixture
@@ -72,11 +65,6 @@ def lab_in(start: Start, home: Path, nodes: int = 9) -> tuple[Process, str]:
     return lab, lab.line("ready").split()[2]
 
 
-def side_bar(page: Any) -> Any:
-    page.locator('[data-id="hexdag-lab:sidebar"]').click()
-    return page.locator(".hexdag-sidebar")
-
-
 def test_a_proposal_is_toasted_reviewed_and_approved_in_the_side_bar(
     start: Start, home: Path, jupyterlab: Any, pages: Pages
 ) -> None:
@@ -91,7 +79,7 @@ def test_a_proposal_is_toasted_reviewed_and_approved_in_the_side_bar(
     assert "<b>one more look</b> at n1" in card.inner_text()  # words of an agent are words
     assert re.search(r"refused automatically in \d+ min", card.inner_text())
     page.locator('[data-id="hexdag-lab:sidebar"][data-hexdag-waiting="1"]').wait_for()
-    page.locator(".hexdag-status", has_text="1 running · 1 need you").wait_for()
+    page.locator(".hexdag-status", has_text="1 running · 1 needs you").wait_for()
     card.get_by_label("Reason").fill("good catch")
     card.get_by_role("button", name="Approve").click()
     assert "ended SUCCEEDED True APPLIED" in lab.line("ended", 60)
@@ -243,6 +231,68 @@ def test_calls_of_a_tool_share_a_card_in_the_side_bar(
     side.get_by_label("Select all 2 shown").check(timeout=120_000)
     side.get_by_role("button", name="Approve 2 selected").click()
     assert "ended [1, 2] [True, True]" in lab.line("ended", 60)
+
+
+QUESTION = """
+import hexdag_lab as hx
+
+def target():
+    return hx.context().question("Which column is the target?")
+
+if __name__ == "__main__":
+    with hx.Lab(pool="inline") as lab:
+        run = lab.attach("flats") if lab.runs() else lab.start(hx.Dag.of(target), run_id="flats")
+        print("ended", run.wait(200)["target"], flush=True)
+"""
+
+
+@pytest.mark.slow
+def test_a_question_is_counted_and_answered_in_the_side_bar_and_announced_only_once(
+    start: Start, home: Path, jupyterlab: Any, tmp_path: Path
+) -> None:
+    (tmp_path / "asks.py").write_text(QUESTION)
+    lab = start(sys.executable, "asks.py", **JupyterLab.variables(home))
+    page = jupyterlab()
+    toast = page.get_by_text("flats: Which column is the target?")
+    expect(toast).to_be_visible(timeout=90_000)
+    status = page.locator(".hexdag-status")
+    expect(status).to_contain_text("1 needs you")
+    lab.kill()
+    expect(status).to_be_empty()
+    expect(toast).to_have_count(0)
+    lab = start(sys.executable, "asks.py", **JupyterLab.variables(home))
+    expect(status).to_contain_text("1 needs you", timeout=90_000)
+    side = side_bar(page)
+    side.get_by_label("Answer").fill("price")
+    side.get_by_role("button", name="Answer").hover()
+    assert toast.count() == 0
+    side.get_by_role("button", name="Answer").click()
+    assert lab.line("ended") == "ended price"
+
+
+LOW_CARD = """
+import hexdag_lab as hx
+lab = hx.Lab(pool="inline")
+lab.add_agent(hx.Agent("critic"))
+run = lab.start(hx.Dag.of(hx.NodeSpec("fit", lambda depth=1: depth)))
+run.wait(60)
+run.set_params("fit", {"depth": 2}, by="critic")
+run
+"""
+
+
+@pytest.mark.slow
+def test_no_toast_stays_over_the_buttons_of_a_cell(jupyterlab: Any, tmp_path: Path) -> None:
+    notebook(tmp_path / "low.ipynb", LOW_CARD)
+    page = jupyterlab(tmp_path / "low.ipynb")
+    page.set_viewport_size({"width": 1280, "height": 720})
+    page.get_by_text(re.compile(r"Python 3.*\| Idle")).first.wait_for(timeout=90_000)
+    run_cell(page, 0)
+    approve = page.locator(".hexdag-workbench").get_by_role("button", name="Approve")
+    approve.evaluate("button => button.scrollIntoView({block: 'end'})", timeout=90_000)
+    expect(page.locator(".hexdag-status")).to_contain_text("1 needs you", timeout=90_000)
+    assert approve.bounding_box()["y"] > 600
+    expect(page.locator(".Toastify__toast")).to_have_count(0, timeout=10_000)  # by itself, it would stay for 15 s
 
 
 RESTARTS = """

@@ -18,6 +18,7 @@ from tests.lab.conftest import fit, held, load, report
 from tests.runtime.kit import until
 
 from .conftest import Pages, Serving, approve_button, computed, graph_of, node_of, tab
+from .keyboard import press
 
 pytestmark = [
     pytest.mark.timeout(120),
@@ -91,14 +92,13 @@ def test_somebody_who_only_approves_decides_each_proposal_by_one_press_with_its_
     desk.close()
 
 
-def test_one_key_approves_and_the_card_folds_to_a_line(desk: Desk, pages: Pages) -> None:
+def test_enter_on_its_button_approves_and_the_card_folds_to_a_line(desk: Desk, pages: Pages) -> None:
     run = desk.start()
     p = run.propose(hx.Changeset.on(run.dag).add_node(report.after("fit")), by="critic")
     page = desk.open(pages, run)
     tab(page, "Discussion")
     page.get_by_role("tab", name="Discussion", selected=True).wait_for()  # the graph's tab has the button too
-    approve_button(page).click(trial=True)  # waits until it is in place and enabled
-    page.keyboard.press("a")
+    press(approve_button(page))
     shows(page, "Applied by dana")
     assert approve_button(page).count() == 0
     page.get_by_text("Applied by dana").click()

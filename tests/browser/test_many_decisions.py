@@ -12,6 +12,7 @@ from .conftest import PHONE, Serving, run_cell
 from .jupyter_pages import SHOW
 from .jupyter_pages import jupyterlab as jupyterlab
 from .jupyter_pages import open_notebook as open_notebook
+from .keyboard import press, tab_to
 
 pytestmark = pytest.mark.timeout(240)
 LAPTOP = {"viewport": {"width": 1280, "height": 720}}
@@ -209,10 +210,10 @@ def test_below_a_long_tab_a_dispute_shows_its_objection_and_is_rejected_with_a_r
     assert page.locator(".told").evaluate("box => box.scrollHeight - box.clientHeight") <= 1
 
     page.get_by_label("Why").fill("Not this season")
-    button(page, "Reject").press("Enter")
+    press(button(page, "Reject"))
     expect(page.get_by_role("article", name="Count 2")).to_be_focused()
     assert "Not this season" in [ballot.reason for ballot in first.tally.ballots]
-    button(page, "Reject").press("Enter")
+    press(button(page, "Reject"))
     expect(page.get_by_role("tab", name="Findings")).to_be_focused()
 
 
@@ -233,8 +234,11 @@ def test_after_an_edit_the_card_shows_its_heading_and_its_buttons_rest(lab, addr
     page = pages.open(address, viewport={"width": 1280, "height": 500})
     button(page, "Edit").click(timeout=90_000)
     page.get_by_label("text", exact=True).fill("A line\n" * 30)
+    decisions = page.locator(".decision-list").element_handle()
     button(page, "Approve with changes").click()
-    expect(button(page, "Reject all 2")).to_be_disabled()
+    page.wait_for_function(  # it looks at each frame, and `expect` may not look within a rest
+        "list => list.querySelector('.call-choices > [aria-disabled]:enabled')", arg=decisions
+    )
     expect(page.get_by_role("heading", name="to call publish")).to_be_in_viewport(ratio=1)
     expect(button(page, "Reject all 2")).to_be_enabled()
 
@@ -325,14 +329,15 @@ def test_a_plan_has_its_objections_first_and_its_like_tasks_in_a_group_that_open
     expect(page.locator("blockquote", has_text="Use German terms.")).to_be_visible()
 
 
-def test_in_a_notebook_keys_open_the_next_card_and_reject_it_but_none_approves(open_notebook):
+def test_in_a_notebook_keys_open_the_next_card_and_add_no_cell(open_notebook):
     second = 'run.propose(run.dag.add_node(hx.NodeSpec("more", work)), by="critic", title="More")\nrun'
     page = open_notebook(SHOW.removesuffix("run\n") + second)
     run_cell(page, 0)
     lines(page).click(timeout=120_000)
     page.keyboard.type("ajk")
     expect(page.get_by_role("article", name="More")).to_be_focused()
-    page.keyboard.type("rtoo much\n")
+    tab_to(button(page, "Reject"))
+    page.keyboard.press("Enter")
     page.get_by_text("Rejected by").wait_for()
     expect(page.locator(".brief")).to_be_focused()
     expect(page.locator(".jp-Cell")).to_have_count(2)  # running the cell has added one
@@ -341,7 +346,8 @@ def test_in_a_notebook_keys_open_the_next_card_and_reject_it_but_none_approves(o
 def test_a_call_that_arrives_after_a_decision_by_key_leaves_the_keyboard_to_the_search(lab, address, pages):
     run = start(lab, edition("Dutch", is_long=False))
     page = pages.open(address, **LAPTOP)
-    page.locator(".dock .tool-calls").press("a", timeout=90_000)
+    button(page, "Approve").wait_for(timeout=90_000)
+    press(button(page, "Approve"))
     expect(page.get_by_role("region", name="Open decisions")).to_have_count(0)
     page.locator(".picture").get_by_role("group", name="Nodes by wave").press("/")
     run.propose(run.dag.add_node(edition("Polish", is_long=False))).wait(30)
@@ -364,6 +370,27 @@ def test_a_word_for_the_search_decides_nothing_after_a_slash_outside_the_graph_o
     assert [call.state for call in lab.inbox()] == ["OPEN"]
 
 
+def test_a_slash_on_the_tab_findings_leads_to_its_search(lab, address, pages):
+    tasks = [hx.task("writer", f"Use {language}.", title=language) for language in ("Czech", "Polish")]
+    start(lab, edition("Dutch", is_long=False), *tasks)
+    page = pages.open(address, **LAPTOP)
+    page.get_by_role("tab", name="Findings").click(timeout=90_000)
+    page.get_by_label("Search the results").wait_for()
+    page.keyboard.type("/Calora")
+    expect(page.get_by_label("Search the results")).to_have_value("Calora")
+    assert [call.state for call in lab.inbox()] == ["OPEN"]
+
+
+def test_letters_on_a_decided_card_raise_no_error(lab, address, pages):
+    _, (proposal,) = start_with_proposals(lab, 1)
+    page = pages.open(address, **LAPTOP)
+    button(page, "Reject").focus(timeout=90_000)
+    proposal.withdraw()
+    expect(page.locator(".outcome")).to_be_focused()
+    page.keyboard.type("no joke")
+    assert pages.errors == []
+
+
 def test_each_button_of_a_list_of_calls_names_those_that_it_decides(lab, address, pages):
     start(lab, *map(edition, LANGUAGES))
     calls = list(requests(lab, 3))
@@ -381,9 +408,7 @@ def test_on_the_page_decide_a_reason_is_no_shortcut_for_another_card_or_another_
     _, (first, second) = start_with_proposals(lab, 2)
     page = pages.open(address.replace("page=Run", "page=Decide"), **LAPTOP)
     card = page.get_by_role("article", name="Count 1")
-    card.press("r", timeout=90_000)
-    page.keyboard.press("Escape")
-    card.get_by_label("Why").press_sequentially("Fine\n")  # it no longer rejects
+    card.get_by_label("Why").press_sequentially("Fine\n", timeout=90_000)
     page.keyboard.type(", but")
     first.vote(ME, "approve")
     card.wait_for(state="detached")

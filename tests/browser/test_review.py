@@ -60,7 +60,7 @@ def test_a_study_is_read_and_approved_in_two_taps_and_no_button_covers_its_diff(
     assert page.locator(".diff-line").all_text_contents() == wanted
     reading, buttons = (page.locator(part).bounding_box() for part in (".reading", ".review > footer"))
     assert reading["y"] + reading["height"] <= buttons["y"] < PHONE["viewport"]["height"] - buttons["height"]
-    page.keyboard.press("a")  # it scrolls instead
+    page.get_by_role("button", name="Read the rest of the diff").tap()
     expect(page.locator(".py-keyword").first).to_be_in_viewport()
     assert (p.state, page.locator("img").count()) == ("OPEN", 0)
     no_faults(page, axe)

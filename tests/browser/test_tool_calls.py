@@ -196,7 +196,7 @@ def test_on_a_phone_a_long_draft_is_edited_in_place_and_outlasts_an_error(lab, a
     expect(button(page, "Approve with changes")).to_be_in_viewport()
     assert body.evaluate("field => field.scrollHeight <= field.clientHeight")
     body.press("Control+End")
-    body.press_sequentially("Regards")  # with the keys that approve and reject
+    body.press_sequentially("Regards")
     page.get_by_label("amount").fill("half")
     button(page, "Approve with changes").click()
     expect(page.get_by_role("status")).to_contain_text("amount")

@@ -187,7 +187,8 @@ class Clients:
             {
                 "id": client.lab.id, "name": client.lab.name, "where": client.lab.where, "agent": client.agent,
                 "problem": client.problem, "runs": client.state["runs"], "inbox": client.state["inbox"],
-                "expired": client.state.get("expired", []), "server": client.server,
+                "expired": client.state.get("expired", []), "questions": client.state.get("questions", []),
+                "server": client.server,
             }
             for (_, viewer), (client, _) in sorted(self._clients.items(), key=lambda item: item[1][0].lab.name)
             if viewer == agent

@@ -1,6 +1,6 @@
 """The HTTP API for the browser. It acts for the user who is logged in to the Jupyter server, and who may do so there.
 
-GET  hexdag-lab/state?after=TAG    labs with their runs and open proposals; waits for changes. With &known=KEY,KEY
+GET  hexdag-lab/state?after=TAG    labs with their runs and open decisions; waits for changes. With &known=KEY,KEY
                                    cards come without the long diffs that the browser has
 POST hexdag-lab/vote               {"lab", "proposal", "choice", "reason", "seen", "renew", "most_lost"}
 POST hexdag-lab/act                {"lab", "message"}: what another button of a card sends

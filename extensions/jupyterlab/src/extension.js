@@ -1,4 +1,4 @@
-/* The plugin: a side bar with a badge, toasts for new proposals, an item in the status bar, and a command, a launcher tile and
+/* The plugin: a side bar with a badge, toasts for new decisions, an item in the status bar, and a command, a launcher tile and
  * a palette entry that open a lab's dashboard in a tab. All data comes from the Jupyter server, see client.js. */
 
 import * as application from '@jupyterlab/application';
@@ -9,12 +9,13 @@ import * as services from '@jupyterlab/services';
 import * as statusbar from '@jupyterlab/statusbar';
 import * as ui from '@jupyterlab/ui-components';
 import { Widget } from '@lumino/widgets';
-import { joined, keyOf } from '../../../hexdag_lab/views/static/review/tool_calls.tsx';
 import cardStyle from '!../../../hexdag_lab/views/static/workbench/workbench.css?url';
 import { Client } from './client.js';
 import { el } from './dom.js';
 import { improvePlugin } from './improve.ts';
+import { News } from './news.ts';
 import { sidebar } from './sidebar.js';
+import { toast } from './toast.ts';
 import './style.css';
 
 const SIDEBAR = 'hexdag-lab:sidebar';
@@ -70,46 +71,23 @@ function plugin() {
       client.follow((state, error) => {
         view.update(state, error);
         if (state === null) return;
-        for (const card of news.take(state)) toast(apputils, card, review);
+        for (const decision of news.take(state)) toast(decision.text, () => review(decision.id), () => news.waits(decision));
         reconnectTabs();
         const { running, waiting } = news;
+        const need = waiting === 1 ? 'needs' : 'need';
         const { [BADGE]: _, ...others } = side.title.dataset;
         side.title.dataset = waiting ? { ...others, [BADGE]: String(waiting) } : others;
-        side.title.caption = waiting ? `hexdag-lab: ${waiting} need your decision` : 'hexdag-lab: runs and approvals';
-        status.node.textContent = running || waiting ? `⬡ ${running} running${waiting ? ` · ${waiting} need you` : ''}` : '';
+        side.title.caption = waiting ? `hexdag-lab: ${waiting} ${need} your decision` : 'hexdag-lab: runs and approvals';
+        status.node.textContent = running || waiting ? `⬡ ${running} running${waiting ? ` · ${waiting} ${need} you` : ''}` : '';
       });
     }
   };
-}
-
-/** Finds the cards that are new since the last state and that wait for the user, and counts runs and those cards. */
-class News {
-  constructor() {
-    this.labs = [];
-    this.seen = null;
-    this.running = this.waiting = 0;
-  }
-
-  take(state) {
-    this.labs = state.labs;
-    const cards = state.labs.flatMap(lab => lab.inbox).filter(card => card.is_due ?? card.may_decide);
-    const fresh = joined(cards).filter(card => this.seen !== null && !this.seen.has(keyOf(card)));
-    this.seen = new Set(cards.map(keyOf));
-    this.running = state.labs.flatMap(lab => lab.runs).filter(run => run.led && run.status === 'RUNNING').length;
-    this.waiting = cards.length;
-    return fresh;
-  }
 }
 
 function requester(services, coreutils) {
   const settings = services.ServerConnection.makeSettings();
   const base = coreutils.URLExt.join(settings.baseUrl, 'hexdag-lab/');
   return (path, init) => services.ServerConnection.makeRequest(base + path, init, settings);
-}
-
-function toast(apputils, card, review) {
-  const actions = [{ label: 'Review', displayType: 'accent', callback: () => review(card.id) }];
-  apputils.Notification.info(`${card.file || card.run_label}: ${card.title}`, { autoClose: 15000, actions });
 }
 
 function statusItem(Widget, review) {

@@ -1,4 +1,4 @@
-/* The side bar: the runs and the open proposals of each lab on this machine. The cards are those of the dashboard. */
+/* The side bar: the runs, open proposals and questions of each lab on this machine. The cards are those of the dashboard. */
 
 import { html, render } from 'htm/preact';
 import { Card } from '../../../hexdag_lab/views/static/review/card.tsx';
@@ -14,12 +14,16 @@ import markdownStyle from '!../../../hexdag_lab/views/static/text/markdown.css?u
 import wordStyle from '!../../../hexdag_lab/views/static/text/word_diff.css?url';
 import { Host } from '../../../hexdag_lab/views/static/review/host.ts';
 import { NoticeBar, WithNotices } from '../../../hexdag_lab/views/static/review/notices.tsx';
+import { counted } from '../../../hexdag_lab/views/static/review/numbers.ts';
+import { Questions } from '../../../hexdag_lab/views/static/review/question.tsx';
 import { followTheme } from '../../../hexdag_lab/views/static/review/theme.ts';
 import { joined, keyOf } from '../../../hexdag_lab/views/static/review/tool_calls.tsx';
 import { el, Kept, place } from './dom.js';
+import { titleOf } from './news.ts';
 
 const SHAPES = { RUNNING: '▶', PAUSED: '⏸', SUCCEEDED: '✓', FAILED: '✕', CANCELLED: '∅' };
 const LATEST = 8; // number of finished runs to show for each lab
+const VERBS = { approve: 'approved', reject: 'rejected', request_changes: 'asked for changes to', 'it was done': 'marked as done' };
 const HOST = { namesRuns: true };
 
 /** `acts`: vote(lab, card, choice, reason), withdraw(lab, id, reason), act(lab, message), dashboard(lab), invite(lab). `style`: the address of the cards' stylesheet. */
@@ -50,18 +54,18 @@ export function sidebar(acts, style) {
 function labView(first, acts, style) {
   const title = el('h2');
   const problem = el('div.hexdag-fails', { role: 'alert' });
-  const runs = el('ul.hexdag-runs');
+  const runs = el('ul.hexdag-runs', { tabIndex: 0, ariaLabel: 'Runs' });
   const open = el('button.jp-mod-styled', { type: 'button', onclick: () => acts.dashboard(first.id) }, 'Dashboard');
   const invite = el('button.jp-mod-styled', { type: 'button', onclick: () => acts.invite(first.id) }, 'Invite an agent');
   const waiting = cards(first.id, acts, style);
   return {
-    node: el('section.hexdag-lab', {}, el('header', {}, title, open, invite), problem, waiting.node, runs),
+    node: el('section.hexdag-lab', {}, el('header', {}, title, open, invite), problem, runs, waiting.node),
     card: waiting.card,
     update(lab) {
       title.textContent = lab.name;
       title.title = lab.where;
       problem.textContent = lab.problem ?? '';
-      waiting.show([...lab.inbox, ...lab.expired.filter(card => card.may_vote)]);
+      waiting.show([...lab.inbox, ...lab.expired.filter(card => card.may_vote)], lab.questions);
       const active = lab.runs.filter(run => run.open || (run.led && goesOn(run)));
       const others = lab.runs.filter(run => !active.includes(run)).slice(-LATEST);
       runs.replaceChildren(...[...others, ...active].reverse().map(runView));
@@ -87,17 +91,41 @@ function cards(lab, acts, style) {
     for (const [id, seen] of proposals) answers.push(await cast({ id, seen }, choice, reason, { in_bulk: proposals.length > 1, edits, for_all }));
     return answers.find(answer => answer && !answer.remark) ?? answers.find(Boolean) ?? '';
   };
+  const act = message => acts.act(lab, message).then(done => (done.ok ? { remark: done.text } : done.text), error => error.message);
   const vote = card => async message => {
     if (message.act === 'vote_all') return voteOnCalls(message);
     if (message.act === 'withdraw') return acts.withdraw(lab, card.id, message.reason).then(() => '', error => error.message);
-    if (message.act !== 'vote' || message.nodes) return acts.act(lab, message).then(done => (done.ok ? { remark: done.text } : done.text), error => error.message);
+    if (message.act !== 'vote' || message.nodes) return act(message);
     return cast(card, message.choice, message.reason, { most_lost: message.most_lost && Number(message.most_lost) });
+  };
+  // A decided card goes at once, so a line says what the last click has done.
+  const shown = { inbox: [], questions: [], receipt: null };
+  const withReceipt = (send, receiptOf) => async message => {
+    const receipt = receiptOf(message);
+    const answer = await send(message);
+    if (receipt && (!answer || answer.remark)) shown.receipt = { ...receipt, remark: answer.remark };
+    draw();
+    return answer;
+  };
+  const voteOn = card => withReceipt(vote(card), ({ choice, proposals }) => {
+    const what = proposals ? `${counted(proposals.length, 'call')} of ${card.calls.tool}` : `“${titleOf(card)}”`;
+    return VERBS[choice] && { id: proposals?.[0][0] ?? card.id, text: `You have ${VERBS[choice]} ${what}.` };
+  });
+  const answer = withReceipt(act, ({ question, value }) => ({ id: question, text: `You have answered “${value}”.` }));
+  const draw = () => {
+    const { inbox, questions, receipt } = shown;
+    const isGone = receipt && ![...inbox, ...questions].some(({ id }) => id === receipt.id);
+    render(html`<${Host.Provider} value=${HOST}><${WithNotices}><${NoticeBar} />
+      <div class="hx-part" role="status">${isGone && html`<p class="dim">${receipt.text} ${receipt.remark}</p>`}</div>
+      <${Questions} all=${questions} acts=${answer} />
+      ${joined(inbox).map(card => html`<${Card} key=${keyOf(card)} card=${{ ...card, source: card.code ?? card.source }} folded acts=${voteOn(card)} />`)}<//><//>`, box);
   };
   return {
     node,
-    card: proposal => root.querySelector(`[data-proposal="${CSS.escape(proposal)}"], [data-call="${CSS.escape(proposal)}"]`),
-    show(inbox) {
-      render(html`<${Host.Provider} value=${HOST}><${WithNotices}><${NoticeBar} />${joined(inbox).map(card => html`<${Card} key=${keyOf(card)} card=${{ ...card, source: card.code ?? card.source }} folded acts=${vote(card)} />`)}<//><//>`, box);
+    card: id => root.querySelector(['proposal', 'call', 'question'].map(kind => `[data-${kind}="${CSS.escape(id)}"]`).join()),
+    show(inbox, questions) {
+      Object.assign(shown, { inbox, questions });
+      draw();
     }
   };
 }

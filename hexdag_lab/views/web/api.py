@@ -44,7 +44,7 @@ from hexdag_lab.views.model.assumption_box import preview_of_proposal
 from hexdag_lab.views.model.call_messages import load_messages
 from hexdag_lab.views.model.decision import decision, expired
 from hexdag_lab.views.model.finding import proposed_finding
-from hexdag_lab.views.model.questions import question_card
+from hexdag_lab.views.model.questions import asked as open_questions
 from hexdag_lab.views.model.shown_diff import whole_diff
 from hexdag_lab.views.model.tool_calls import is_person, shown_to, step_data
 from hexdag_lab.views.session.expired import Renewals
@@ -57,7 +57,7 @@ POLL_INTERVAL = 0.5  #: seconds between two checks for changes while a request w
 TIMEOUT = 20.0  #: seconds after which a waiting request is answered without changes
 RETRY_AFTER = 10  #: seconds, while the store is unavailable
 VIA = "token"
-CARD_ACTIONS = ("vote", "try", "edit", "again", "ask_again", "extend_study", "propose_revert")
+CARD_ACTIONS = ("vote", "try", "edit", "again", "ask_again", "extend_study", "propose_revert", "answer")
 
 #: By proposal, the card of a tool call and the state that it shows. A hundred may wait, and are looked at often.
 CallCards = dict[str, tuple[RunState, dict[str, Any]]]
@@ -523,14 +523,13 @@ def state_of(
     rows, waiting = lab.runs(), lab.inbox()
     renewable = (renewals or Renewals()).of_lab(lab, rows)
     renewals_shown = [_with_whole_diff(expired(state, new, agent), state, new) for state, new in renewable]
-    asked = [handle for handle in waiting if handle.kind == "question"]
-    states = [(handle.run_state, handle.id) for handle in asked]
-    cards = [question_card(state, state.questions[id_], agent)._asdict() for state, id_ in states]
+    asking_runs = {handle.run_state.run: handle.run_state for handle in waiting if handle.kind == "question"}
+    questions = {card["id"]: card for state in asking_runs.values() for card in open_questions(state, agent)}
     return {
         "agent": agent, "runs": [row._asdict() for row in rows],
         **({"expired": renewals_shown} if renewals_shown else {}),
         "inbox": [card_of(proposal, agent, made) for proposal in waiting if isinstance(proposal, ProposalHandle)],
-        "questions": cards,
+        "questions": [questions[handle.id] for handle in waiting if handle.id in questions],
     }  # fmt: skip
 
 

@@ -5,6 +5,7 @@ import { Channel } from "../conversation/channel.ts";
 import type { NodeFinding, ShownAssumption, ShownDecision, ShownReading } from "../messages.d.ts";
 import type { Acts } from "../pages/actions.d.ts";
 import { Said } from "../review/controls.tsx";
+import { DecidingButton } from "../review/deciding_button.tsx";
 import { useAction } from "../review/hooks.ts";
 import { Moves } from "./moves.tsx";
 import { Toggle } from "./toggle.tsx";
@@ -96,9 +97,9 @@ function Line(props: LineProps) {
         {remark && <small class="warn">{remark}</small>}
         {acts && assumption.is_own && (
           <small>
-            <button type="button" class="link" disabled={action.busy} onClick={follow}>
+            <DecidingButton about={`${of.node} ${name}`} class="link" disabled={action.busy} onClick={follow}>
               Follow the other answers again
-            </button>
+            </DecidingButton>
           </small>
         )}
       </div>
@@ -150,6 +151,7 @@ function Preview({ of, assumption, chosen, choose, action }: LineProps & { chose
   };
   const decision = typeof preview === "object" ? preview : undefined;
   const keep = chosen === option ? undefined : decision?.keep;
+  const about = `${of.node} ${name} ${chosen}`;
   const point = (isOn: boolean) => () => setPointsAtKeep(isOn);
   return (
     <div class="assumption-preview" aria-live="polite">
@@ -158,18 +160,27 @@ function Preview({ of, assumption, chosen, choose, action }: LineProps & { chose
       {decision && <Moves of={keep && pointsAtKeep ? { ...decision, line: keep.line } : decision} />}
       <div class="finding-row">
         {decision && (
-          <button type="button" class="primary" disabled={action.busy} onClick={() => void decide({ option: chosen })}>
+          <DecidingButton
+            about={about}
+            class="primary"
+            disabled={action.busy}
+            onClick={() => void decide({ option: chosen })}
+          >
             Decide for all
-          </button>
+          </DecidingButton>
         )}
         {preview !== undefined && (
-          <button type="button" disabled={action.busy} onClick={() => void decide({ option: chosen, only: of.node })}>
+          <DecidingButton
+            about={about}
+            disabled={action.busy}
+            onClick={() => void decide({ option: chosen, only: of.node })}
+          >
             Only this answer
-          </button>
+          </DecidingButton>
         )}
         {keep && (
-          <button
-            type="button"
+          <DecidingButton
+            about={about}
             class="link"
             disabled={action.busy}
             onPointerEnter={point(true)}
@@ -179,7 +190,7 @@ function Preview({ of, assumption, chosen, choose, action }: LineProps & { chose
             onClick={() => (keep.moves_others ? choose(option) : void decide({ option }))}
           >
             Keep “<bdi>{option}</bdi>” for all{keep.moves_others && " …"}
-          </button>
+          </DecidingButton>
         )}
       </div>
     </div>

@@ -4,6 +4,7 @@ import { html } from "htm/preact";
 import { useRef, useState } from "preact/hooks";
 import { AllDecidedCalls } from "../conversation/decided_calls.tsx";
 import { Card } from "../review/card.tsx";
+import { DecidingButton } from "../review/deciding_button.tsx";
 import { Questions } from "../review/question.tsx";
 import { keyOf } from "../review/tool_calls.tsx";
 import { DecisionList, useDecisionList } from "../run/decision_list.tsx";
@@ -63,8 +64,9 @@ export function Decide({ data, acts, go, hasKeys }) {
   const othersBelow = others - data.cards.filter((card) => isFirst(card) && !isOwn(card)).length;
   const [said, say] = useState("");
   const together = cards.filter((card) => alike.includes(card.id));
-  const approveAll = async () =>
-    say(await acts({ act: "vote_all", proposals: together.map((card) => [card.id, card.seen]) }));
+  /** @type {[string, string][]} */
+  const ballots = together.map((card) => [card.id, card.seen]);
+  const approveAll = async () => say(await acts({ act: "vote_all", proposals: ballots }));
   // The vote of a requested reviewer is wanted although others decide.
   const unreviewed = data.cards.filter((card) => !card.calls && card.may_vote && !card.has_voted && !card.is_own);
   const review = `${unreviewed.length} ${unreviewed.length === 1 ? "proposal is" : "proposals are"} open to your review`;
@@ -107,7 +109,7 @@ export function Decide({ data, acts, go, hasKeys }) {
     <header>
       <h2 tabindex="-1">${count ? `${count} ${count === 1 ? "decision waits" : "decisions wait"}` : idle}</h2>
       ${count > 0 && html`<span class="dim">in ${data.places.join(", ")} · oldest ${ago(data.oldest)}</span>`}
-      ${together.length > 1 && html`<button type="button" onClick=${approveAll}>${all}</button>`}
+      ${together.length > 1 && html`<${DecidingButton} about=${ballots.join()} onClick=${approveAll}>${all}<//>`}
     </header>
     ${said && html`<p role="status" class="bad">${said}</p>`}
     ${count + others === 0 && html`<${Empty}>Proposals that need a vote, and questions of nodes, appear here.<//>`}

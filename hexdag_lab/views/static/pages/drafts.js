@@ -3,6 +3,7 @@
 import { html } from "htm/preact";
 import { useState } from "preact/hooks";
 import { Chip, Empty } from "../workbench/parts.js";
+import { DecidingButton } from "../review/deciding_button.tsx";
 import { Diff } from "../review/diff.tsx";
 import { Sheet } from "../table/sheet.tsx";
 import { ChangeGraph } from "../graph/graph.tsx";
@@ -17,7 +18,7 @@ function wish({ by, text, shown, ago }) {
 }
 
 /** @param {{ conflict: DraftConflict, choose?: (choice: number) => void }} props */
-function Conflict({ conflict: { title, kind, text, sides, choices }, choose }) {
+function Conflict({ conflict: { id, title, kind, text, sides, choices }, choose }) {
   return html`<article class="conflict" aria-label=${`Conflict: ${title}`}>
     <h4>${title} <${Chip} tone="needs" text=${kind} /></h4>
     <p class="dim">${text}</p>
@@ -29,7 +30,7 @@ function Conflict({ conflict: { title, kind, text, sides, choices }, choose }) {
           <${Diff} of=${diff} />`,
     )}
     <p class="acts">
-      ${choose ? choices.map(({ label }, k) => html`<button type="button" onClick=${() => choose(k)}>${label}</button>`) : html`<span class="dim">Sign in as a member to settle it.</span>`}
+      ${choose ? choices.map(({ label }, k) => html`<${DecidingButton} about=${`${id} ${label}`} onClick=${() => choose(k)}>${label}<//>`) : html`<span class="dim">Sign in as a member to settle it.</span>`}
     </p>
   </article>`;
 }

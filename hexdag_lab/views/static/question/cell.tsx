@@ -9,6 +9,7 @@ import type { CardData, QuestionCellData, ShownParts, ShownStep } from "../messa
 import { NoteRisks } from "../node/notes.tsx";
 import { Card } from "../review/card.tsx";
 import { Said } from "../review/controls.tsx";
+import { DecidingButton } from "../review/deciding_button.tsx";
 import { useAction } from "../review/hooks.ts";
 import { Questions } from "../review/question.tsx";
 import { keyOf } from "../review/tool_calls.tsx";
@@ -54,6 +55,7 @@ function Question({ bench, parts, cell }: Props & CellProps) {
 
   const { node, state } = finding;
   const sendNote = (text: string) => acts({ act: "send_note", node, text });
+  const spend = () => bench.acts({ t: "question", ask: "spend" }).then(action.say);
   const field = isLive && finding.takes_notes && <NoteField of={finding} draft={draft} action={action} />;
   const hasEnded = state === "done" || state === "failed" || state === "skipped";
   const hasOwnCard = cards.some((card) => card.id === finding.proposal);
@@ -69,8 +71,11 @@ function Question({ bench, parts, cell }: Props & CellProps) {
       {!hasEnded && (
         <div class="finding-row question-head">
           {isLive ? <Progress cell={cell} /> : "The kernel has stopped. Run this cell again to go on."}
-          {cell.obstacle === "spending" &&
-            button("Go on", () => bench.acts({ t: "question", ask: "spend" }).then(action.say))}
+          {cell.obstacle === "spending" && isLive && (
+            <DecidingButton about={node} onClick={spend}>
+              Go on
+            </DecidingButton>
+          )}
           {cell.obstacle === "pause" && button("Resume", () => action.send({ act: "steer", verb: "resume" }))}
           <span class="finding-end">{field}</span>
         </div>

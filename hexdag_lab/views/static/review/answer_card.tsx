@@ -14,6 +14,7 @@ import { Alerts } from "./alerts.tsx";
 import { useButtonsInSight } from "./buttons_in_sight.ts";
 import { Barred, Link } from "./controls.tsx";
 import { Answer, Approve, AskForChanges, type Deciding, isDecided, mayVote, Reject, useDeciding } from "./deciding.tsx";
+import { DecidingButton } from "./deciding_button.tsx";
 import { Lines } from "./diff.tsx";
 import { Letter, Notes, outcomeOf, Vote, Waits } from "./facts.tsx";
 import { useSeen } from "./hooks.ts";
@@ -215,16 +216,16 @@ function Buttons({ card, answer, deciding }: FormProps) {
 }
 
 /** It has no text for a success, which would still stand there after the next failure. The card shows who is asked. */
-const AskAgain = ({ card, deciding: { busy, send } }: Pick<FormProps, "card" | "deciding">) => (
-  <button
-    type="button"
+const AskAgain = ({ card, deciding: { about, busy, send } }: Pick<FormProps, "card" | "deciding">) => (
+  <DecidingButton
+    about={about}
     data-act="ask_again"
     title="Ask the reviewer that has failed once more"
     disabled={busy}
     onClick={() => send({ act: "ask_again", proposal: card.id }, "")}
   >
     Ask again
-  </button>
+  </DecidingButton>
 );
 
 const toneOf = ({ state, ballots }: CardData) =>

@@ -1,11 +1,12 @@
 // The buttons that decide the chosen calls of a card.
 
 import type { ComponentChildren } from "preact";
-import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { DoVoteAll, ToolCallRow, ToolCallsData } from "../messages.d.ts";
 import type { Acts } from "../pages/actions.d.ts";
 import { isLong, nameOf, type RowSet } from "./call_rows.tsx";
 import { Link, Said } from "./controls.tsx";
+import { DecidingButton } from "./deciding_button.tsx";
 import { useSize } from "./hooks.ts";
 import { useDecision } from "./notices.tsx";
 
@@ -19,7 +20,7 @@ type Props = {
   ticked?: RowSet | undefined;
   offersDone: boolean;
   acts: Acts;
-  /** Keeps the keys of a card around it from finding these buttons. */
+  /** Whether they stand in a conversation, and not at the foot of a card. */
   isInner?: boolean;
   /** Repeats the chosen calls, which may be out of sight. */
   reminder?: string;
@@ -27,29 +28,12 @@ type Props = {
   scope?: string;
   /** The call of that list which the viewer has picked to read. A request for changes is about this one. */
   picked?: ToolCallRow | undefined;
-  /** Whether the calls have just taken the place of others. */
-  isReplaced?: boolean;
   onVoted?: () => void;
   children?: ComponentChildren;
 };
 
 const WAS_DONE = "it was done";
-export const NEW_FOR = 1500; // milliseconds
 const ballotsOn = (rows: { id: string }[]) => rows.map(({ id }): [string, string] => [id, ""]);
-
-/** The second half of a double click could meet the next call. */
-export const onFirstClick = (act: () => unknown) => (event: MouseEvent) => void (event.detail < 2 && act());
-
-/** A message can replace a request just before a click that was meant for the old one. */
-function useIsNew(rows: ToolCallRow[]): boolean {
-  const ids = rows.map(({ id }) => id).join();
-  const [known, setKnown] = useState("");
-  useEffect(() => {
-    const timer = setTimeout(() => setKnown(ids), NEW_FOR);
-    return () => clearTimeout(timer);
-  }, [ids]);
-  return Boolean(ids) && ids !== known;
-}
 
 export function CallButtons(props: Props) {
   const { chosen, ticked, unfolded, offersDone, acts, isInner = false, reminder, scope, picked, children } = props;
@@ -65,7 +49,6 @@ export function CallButtons(props: Props) {
     props.onRead?.();
   };
   const withMessages = chosen.filter((row) => row.group?.count);
-  const isNew = useIsNew(ticked ? [] : withMessages); // a tick does not carry over
   const messages = withMessages.reduce((sum, row) => sum + (row.group?.count ?? 0), 0);
   const vote = async (choice: Choice, rows: ToolCallRow[]) => {
     if (choice === "request_changes" && !reason.trim()) return say("Say in the text field what should change.");
@@ -75,15 +58,15 @@ export function CallButtons(props: Props) {
     return setReason("");
   };
   const button = (choice: Choice, label: string, isPossible = true, rows = chosen) => (
-    <button
-      type="button"
+    <DecidingButton
+      about={`${rows.map(({ id }) => id).join()} ${messages}`}
       class={choice === "approve" && !offersDone ? "primary" : ""}
       data-act={isInner ? undefined : choice}
-      disabled={busy || !chosen.length || !isPossible || props.isReplaced}
-      onClick={onFirstClick(() => vote(choice, rows))}
+      disabled={busy || !chosen.length || !isPossible}
+      onClick={() => vote(choice, rows)}
     >
       {label}
-    </button>
+    </DecidingButton>
   );
   const target = ticked && chosen.length ? `${chosen.length} selected` : scope;
   const withTarget = (verb: string, joint = " ") => (target ? `${verb}${joint}${target}` : verb);
@@ -117,7 +100,7 @@ export function CallButtons(props: Props) {
       />
       <div class="call-choices">
         {offersDone && button(WAS_DONE, "It was done", areRepeats)}
-        {button("approve", ticked && !target ? "Approve selected" : withTarget("Approve"), !unread.length && !isNew)}
+        {button("approve", ticked && !target ? "Approve selected" : withTarget("Approve"), !unread.length)}
         {button("reject", withTarget("Reject"))}
         {picked
           ? button("request_changes", `Ask for changes to ${nameOf(picked)}`, true, [picked])
@@ -145,9 +128,9 @@ export function Repeats({ calls: { tool, reworded }, acts }: { calls: ToolCallsD
         <b>{subject} from what was done, but only in text.</b> Approving runs {tool} again. “All were done” runs nothing
         and keeps the earlier results, also for such calls that are still to come.
       </p>
-      <button type="button" class="leading" disabled={busy} onClick={onFirstClick(keepAll)}>
+      <DecidingButton about={first} class="leading" disabled={busy} onClick={keepAll}>
         All were done
-      </button>
+      </DecidingButton>
       <Said text={said} failed={failed} />
     </div>
   );

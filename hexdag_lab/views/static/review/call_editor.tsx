@@ -6,6 +6,7 @@ import type { Acts } from "../pages/actions.d.ts";
 import { WordDiff } from "../text/word_diff.tsx";
 import { nameOf } from "./call_rows.tsx";
 import { Barred, Said } from "./controls.tsx";
+import { DecidingButton } from "./deciding_button.tsx";
 import { useSize } from "./hooks.ts";
 import { useDecision } from "./notices.tsx";
 
@@ -63,9 +64,9 @@ export function CallEditor({ row, acts, close }: { row: ToolCallRow; acts: Acts;
           value={reason}
           onInput={(event) => setReason(event.currentTarget.value)}
         />
-        <button type="button" class="primary" disabled={!mayApprove} onClick={() => void approve()}>
+        <DecidingButton about={row.id} class="primary" disabled={!mayApprove} onClick={() => void approve()}>
           Approve with changes
-        </button>
+        </DecidingButton>
         <button type="button" onClick={cancel}>
           Cancel
         </button>

@@ -1,9 +1,8 @@
 // Calls that are not a map's items, such as those of several tasks. One answer covers all that are listed.
 
 import type { ComponentChildren } from "preact";
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useRef, useState } from "preact/hooks";
 import type { ArgumentData, ToolCallRow } from "../messages.d.ts";
-import { NEW_FOR } from "./call_buttons.tsx";
 import { Fields, FIRST_ROWS, MAX_FOLDED_FIELDS, nameOf } from "./call_rows.tsx";
 import { counted } from "./numbers.ts";
 
@@ -21,27 +20,19 @@ const isText = ({ text }: ArgumentData) => text.length > MAX_SHORT || text.inclu
  * Later ones wait for `showAll`, or until these are gone.
  */
 export function useCallList(waiting: ToolCallRow[], isInUse: boolean) {
-  const state = useRef({ ids: idsOf(waiting.slice(0, FIRST_ROWS)), replacements: 0 }).current;
+  const state = useRef({ ids: idsOf(waiting.slice(0, FIRST_ROWS)) }).current;
   const opened = useRef(new Set<string>()).current;
   const [, setShown] = useState<string[]>();
   const [picked, setPicked] = useState("");
   const [alone, setAlone] = useState("");
-  const [settled, setSettled] = useState(0);
   if (waiting.length && !waiting.some(({ id }) => state.ids.includes(id))) {
     state.ids = idsOf(waiting.slice(0, FIRST_ROWS));
-    state.replacements += 1;
   }
   const firstAt = waiting.find(({ id }) => state.ids.includes(id))?.at ?? 0;
   const together = waiting.filter(({ id, at }) => !state.ids.includes(id) && at - firstAt <= TOGETHER);
   if (together.length && state.ids.length < FIRST_ROWS && !isInUse) {
     state.ids = [...state.ids, ...idsOf(together)].slice(0, FIRST_ROWS);
-    state.replacements += 1;
   }
-  // A click that was meant for the earlier calls must not meet those that take their place.
-  useEffect(() => {
-    const timer = setTimeout(() => setSettled(state.replacements), NEW_FOR);
-    return () => clearTimeout(timer);
-  }, [state.replacements]);
   const listed = state.ids.flatMap((id) => waiting.filter((row) => row.id === id));
   const rows = listed.map((row) => {
     const hasNamesake = listed.some((other) => other !== row && other.title === row.title);
@@ -57,7 +48,6 @@ export function useCallList(waiting: ToolCallRow[], isInUse: boolean) {
     wasPicked: (row: ToolCallRow) => opened.has(row.id),
     /** The call that gets an answer of its own. If a colleague decides it, the buttons do not turn to all. */
     alone,
-    isReplaced: settled !== state.replacements,
     /** To turn a no into a yes, the viewer answers that call alone. */
     covers: (row: ToolCallRow) => (alone ? row.id === alone : rows.length < 2 || !row.has_voted),
     answerAlone: setAlone,

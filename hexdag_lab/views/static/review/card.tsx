@@ -156,7 +156,7 @@ function Compact({ card, acts, deciding, open }: FormProps) {
             {mayVote(card) && !leadsOn && <Reject deciding={deciding} />}
             <Withdraw card={card} deciding={deciding} />
             {open && (
-              <button type="button" class={leadsOn ? "leading" : ""} data-act="open" onClick={open}>
+              <button type="button" class={leadsOn ? "leading" : ""} onClick={open}>
                 Review
               </button>
             )}

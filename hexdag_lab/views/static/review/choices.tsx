@@ -4,6 +4,7 @@ import { useState } from "preact/hooks";
 import type { ChoicesData, ColumnQuestionData } from "../messages.d.ts";
 import type { Acts } from "../pages/actions.d.ts";
 import { Prose, Said } from "./controls.tsx";
+import { DecidingButton } from "./deciding_button.tsx";
 
 type Props = { of: ChoicesData; proposal: string; acts: Acts };
 type Send = (action: Parameters<Acts>[0], isMeasured: boolean) => Promise<boolean>;
@@ -48,9 +49,14 @@ function Question({ of, proposal, isLocked, send }: InnerProps & { of: ColumnQue
       if (await send(action, !isKnown && !of.is_hidden)) setGiven(isKnown);
     };
     return (
-      <button type="button" disabled={isLocked} aria-pressed={answer === isKnown} onClick={onClick}>
+      <DecidingButton
+        about={`${proposal} ${of.column}`}
+        disabled={isLocked}
+        aria-pressed={answer === isKnown}
+        onClick={onClick}
+      >
         {label}
-      </button>
+      </DecidingButton>
     );
   };
   return (
@@ -91,13 +97,13 @@ function Parts({ of, proposal, isLocked, send }: InnerProps & { of: ChoicesData[
       ))}
       {without.length > 0 && (
         <div class="column-question">
-          <button
-            type="button"
+          <DecidingButton
+            about={proposal}
             disabled={isLocked || isEmpty}
             onClick={() => send({ act: "leave_out", proposal, parts: without }, true)}
           >
             Propose only the ticked parts
-          </button>
+          </DecidingButton>
           <span class="warn">
             {isEmpty
               ? "Tick at least one part, or reject the proposal."

@@ -5,6 +5,7 @@ import type { BallotData, CardData, DoVote } from "../messages.d.ts";
 import type { Acts } from "../pages/actions.d.ts";
 import { Twice, useClock } from "../workbench/parts.js";
 import { Barred, Said } from "./controls.tsx";
+import { DecidingButton } from "./deciding_button.tsx";
 import { useAction } from "./hooks.ts";
 import { Host } from "./host.ts";
 
@@ -78,6 +79,8 @@ export function useDeciding(card: CardData, acts: Acts) {
   };
   return {
     ...action,
+    /** What its buttons decide. A revision is seen anew. */
+    about: `${card.id} ${card.seen} ${card.renewable}`,
     reason,
     setReason,
     limit,
@@ -117,22 +120,27 @@ export function Approve({ card, deciding, primary = true }: Props & { primary?: 
   const editLabel = deciding.isEditProposed ? "Edit proposed" : "Propose this edit";
   const isNextStep = edited ? !deciding.isEditProposed : !(card.has_voted || isOpposed(card) || isInDoubt);
   return (
-    <button
-      type="button"
+    <DecidingButton
+      about={`${deciding.about} ${edited}`}
       class={primary && isNextStep ? "primary" : ""}
       data-act="approve"
       disabled={deciding.busy || !card.source || deciding.isEditProposed}
       onClick={() => (edited ? deciding.proposeEdit() : deciding.decide("approve"))}
     >
       {edited ? editLabel : card.renewable ? "Renew and approve" : (approve ?? "Approve")}
-    </button>
+    </DecidingButton>
   );
 }
 
 export const Reject = ({ deciding, label = "Reject" }: Pick<Props, "deciding"> & { label?: string }) => (
-  <button type="button" data-act="reject" disabled={deciding.busy} onClick={() => deciding.decide("reject")}>
+  <DecidingButton
+    about={deciding.about}
+    data-act="reject"
+    disabled={deciding.busy}
+    onClick={() => deciding.decide("reject")}
+  >
     {label}
-  </button>
+  </DecidingButton>
 );
 
 /** The field for a reason on a short card. */
@@ -146,19 +154,19 @@ export const Why = ({ deciding: { reason, setReason } }: Pick<Props, "deciding">
   />
 );
 
-export const AskForChanges = ({ deciding: { busy, decide } }: Pick<Props, "deciding">) => (
-  <button type="button" data-act="request_changes" disabled={busy} onClick={() => decide("request_changes")}>
+export const AskForChanges = ({ deciding: { about, busy, decide } }: Pick<Props, "deciding">) => (
+  <DecidingButton about={about} data-act="request_changes" disabled={busy} onClick={() => decide("request_changes")}>
     Ask for changes
-  </button>
+  </DecidingButton>
 );
 
-export function Withdraw({ card, deciding: { busy, reason, send } }: Props) {
+export function Withdraw({ card, deciding: { about, busy, reason, send } }: Props) {
   if (!card.is_own || !mayAct(card) || isDecided(card)) return null;
   const withdraw = () => send({ act: "withdraw", proposal: card.id, reason }, "You have withdrawn it.");
   return (
-    <button type="button" data-act="withdraw" disabled={busy} onClick={withdraw}>
+    <DecidingButton about={about} data-act="withdraw" disabled={busy} onClick={withdraw}>
       Withdraw
-    </button>
+    </DecidingButton>
   );
 }
 
@@ -167,6 +175,7 @@ export const ProposeAgain = ({ card, deciding }: Props) => (
   <>
     {" "}
     <Twice
+      about={deciding.about}
       label="Propose again"
       again="Propose it as your own? It may apply at once"
       disabled={deciding.busy || !card.source || deciding.hasProposedAgain}
@@ -191,7 +200,7 @@ export function Buttons({ card, deciding }: Props) {
   return (
     <>
       <Opponents card={card} />
-      {isAsking && card.no_revision && <p class="opponents warn">{card.no_revision}</p>}
+      {isAsking && card.no_revision && <p class="no-revision warn">{card.no_revision}</p>}
       <input
         class="reason"
         placeholder={hasNoReader ? "reason (optional)" : `reason (goes to ${card.by})`}
@@ -204,14 +213,14 @@ export function Buttons({ card, deciding }: Props) {
       <Withdraw card={card} deciding={deciding} />
       {mayVote(card) && !card.fix && <AskForChanges deciding={deciding} />}
       {offersTrial.current && (
-        <button
-          type="button"
+        <DecidingButton
+          about={deciding.about}
           disabled={busy || !card.source || !isTriable}
           title="Run the proposed nodes once before you decide; the results are used if it is approved"
           onClick={() => send({ act: "try", proposal: card.id, seen: card.seen }, "The trial has started.")}
         >
           Try it
-        </button>
+        </DecidingButton>
       )}
       <Unread card={card} deciding={deciding} />
       <Answer card={card} deciding={deciding} />
@@ -227,7 +236,7 @@ export function Answer({ card, deciding: { said, failed } }: Props) {
 }
 
 /** Offers more time in place of a request for changes that no agent of the study would read. */
-function Unread({ card, deciding: { unread, busy, vote, giveTime } }: Props) {
+function Unread({ card, deciding: { about, unread, busy, vote, giveTime } }: Props) {
   const study = card.evidence?.study;
   if (unread === undefined || !study) return null;
   return (
@@ -235,13 +244,13 @@ function Unread({ card, deciding: { unread, busy, vote, giveTime } }: Props) {
       <p>
         <b>{card.cannot_read}</b> cannot read {unread ? <q>{unread}</q> : "a request"}. It can only search longer.
       </p>
-      <button type="button" class="leading" disabled={busy} onClick={() => void giveTime(study)}>
+      <DecidingButton about={about} class="leading" disabled={busy} onClick={() => void giveTime(study)}>
         Give it more time
-      </button>
+      </DecidingButton>
       {unread && (
-        <button type="button" disabled={busy} onClick={() => void vote("request_changes", unread)}>
+        <DecidingButton about={about} disabled={busy} onClick={() => void vote("request_changes", unread)}>
           Send it anyway
-        </button>
+        </DecidingButton>
       )}
     </div>
   );

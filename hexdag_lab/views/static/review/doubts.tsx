@@ -3,9 +3,9 @@
 import { useState } from "preact/hooks";
 import type { Acts } from "../pages/actions.d.ts";
 import { useButtonsInSight } from "./buttons_in_sight.ts";
-import { onFirstClick } from "./call_buttons.tsx";
 import { type InboxRow, CallTable, FIRST_ROWS, nameOf, Row } from "./call_rows.tsx";
 import { Barred, Link, Said } from "./controls.tsx";
+import { DecidingButton } from "./deciding_button.tsx";
 import { Notes } from "./facts.tsx";
 import { useDecision } from "./notices.tsx";
 
@@ -106,6 +106,7 @@ function Answers({ all, acts }: { all: [Doubt, ...Doubt[]]; acts: Acts }) {
   const [typed, type] = useState("");
   const [first] = all;
   const total = callsIn(all);
+  const about = `${all.map(({ id, seen }) => `${id} ${seen}`).join()} ${total}`;
   const takesResult = total === 1 && !first.covers_all; // no call may get the receipt of another
   const answer = (value: string) => {
     const others = all.slice(1).map(({ id, seen }): [string, number] => [id, seen]);
@@ -127,9 +128,9 @@ function Answers({ all, acts }: { all: [Doubt, ...Doubt[]]; acts: Acts }) {
       )}
       <div class="call-choices">
         {first.options.map((option) => (
-          <button type="button" key={option} disabled={busy} onClick={onFirstClick(() => answer(option))}>
+          <DecidingButton about={about} key={option} disabled={busy} onClick={() => answer(option)}>
             {option}
-          </button>
+          </DecidingButton>
         ))}
       </div>
     </footer>

@@ -6,6 +6,7 @@ import { duration, now } from "../workbench/format.js";
 import { useClock } from "../workbench/parts.js";
 import { Age } from "./call_rows.tsx";
 import { Barred, Link, Said } from "./controls.tsx";
+import { DecidingButton } from "./deciding_button.tsx";
 import { type Doubt, DoubtCard } from "./doubts.tsx";
 import { Notes } from "./facts.tsx";
 import { useDecision } from "./notices.tsx";
@@ -61,6 +62,7 @@ function PlainQuestion({ asked, acts }: { asked: Asked; acts: Acts }) {
   const answer = (value: string) => send({ act: "answer", question: asked.id, value, seen: asked.seen });
   const isShort = asked.text.length <= MAX_HEADING;
   const { asker } = asked;
+  const about = `${asked.id} ${asked.seen}`;
   return (
     <article class="hx-part card question" data-question={asked.id} tabIndex={-1} aria-label={`Question of ${asker}`}>
       <h3>{isShort ? asked.text : `A question from ${asker}`}</h3>
@@ -80,12 +82,12 @@ function PlainQuestion({ asked, acts }: { asked: Asked; acts: Acts }) {
           <Barred why={asked.barred} />
         ) : asked.options.length ? (
           asked.options.map((option) => (
-            <button type="button" key={option} disabled={busy} onClick={() => answer(option)}>
+            <DecidingButton about={about} key={option} disabled={busy} onClick={() => answer(option)}>
               {option}
-            </button>
+            </DecidingButton>
           ))
         ) : (
-          <Form example={asked.example} busy={busy} answer={answer} />
+          <Form about={about} example={asked.example} busy={busy} answer={answer} />
         )}
         <Said text={said} />
       </footer>
@@ -93,7 +95,9 @@ function PlainQuestion({ asked, acts }: { asked: Asked; acts: Acts }) {
   );
 }
 
-function Form({ example, busy, answer }: { example: string; busy: boolean; answer: (value: string) => void }) {
+type FormProps = { about: string; example: string; busy: boolean; answer: (value: string) => void };
+
+function Form({ about, example, busy, answer }: FormProps) {
   const parsed: unknown = example ? JSON.parse(example) : null;
   const fields = parsed !== null && typeof parsed === "object" && !Array.isArray(parsed) ? (parsed as Fields) : null;
   const [text, type] = useState(fields ? "" : example);
@@ -111,12 +115,9 @@ function Form({ example, busy, answer }: { example: string; busy: boolean; answe
         onInput={(event) => fill({ ...values, [name]: typed(event.currentTarget.value, fields?.[name]) })}
       />
     );
-  const submit = (event: Event) => {
-    event.preventDefault();
-    answer(fields ? JSON.stringify(values) : text);
-  };
+  const submit = () => answer(fields ? JSON.stringify(values) : text);
   return (
-    <form class="fields" onSubmit={submit}>
+    <form class="fields">
       {Object.entries(values).map(([name, value]) => (
         <label key={name}>
           <span>{name}</span> {field(name, value)}
@@ -131,9 +132,9 @@ function Form({ example, busy, answer }: { example: string; busy: boolean; answe
           onInput={(event) => type(event.currentTarget.value)}
         />
       )}
-      <button class="primary" disabled={busy}>
+      <DecidingButton about={about} type="submit" class="primary" disabled={busy} onClick={submit}>
         Answer
-      </button>
+      </DecidingButton>
     </form>
   );
 }

@@ -3,6 +3,7 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { CardData } from "../messages.d.ts";
 import { type Deciding, mayAct } from "./deciding.tsx";
+import { DecidingButton } from "./deciding_button.tsx";
 import type { StepControls } from "./worded_steps.tsx";
 
 /** The remarks that are not sent yet, by step. */
@@ -104,8 +105,7 @@ function RemarkForm({ node, card, deciding, drafts, setDrafts }: RemarkProps) {
   const input = useRef<HTMLInputElement>(null);
   useEffect(() => input.current?.focus(), []);
   const remarks = [...drafts].filter(([, text]) => text.trim());
-  const send = async (event: Event) => {
-    event.preventDefault();
+  const send = async () => {
     // A voter has one ballot, so a further request has to repeat the earlier one.
     const earlier = card.remarks.filter(({ is_own }) => is_own);
     const nodes = [...new Set([...earlier.flatMap((remark) => remark.nodes), ...remarks.map(([name]) => name)])];
@@ -116,7 +116,7 @@ function RemarkForm({ node, card, deciding, drafts, setDrafts }: RemarkProps) {
     if (!error) setDrafts(new Map());
   };
   return (
-    <form class="step-remark" onSubmit={(event) => void send(event)}>
+    <div class="step-remark is-draft">
       <input
         ref={input}
         aria-label={`What should change in ${node}`}
@@ -124,9 +124,9 @@ function RemarkForm({ node, card, deciding, drafts, setDrafts }: RemarkProps) {
         value={drafts.get(node)}
         onInput={(event) => setDrafts(new Map(drafts).set(node, event.currentTarget.value))}
       />
-      <button type="submit" disabled={deciding.busy || !remarks.length}>
+      <DecidingButton about={deciding.about} disabled={deciding.busy || !remarks.length} onClick={send}>
         Ask {card.by} for {remarks.length > 1 ? `these ${remarks.length} changes` : "this change"}
-      </button>
-    </form>
+      </DecidingButton>
+    </div>
   );
 }

@@ -7,7 +7,7 @@ import type { Acts } from "../pages/actions.d.ts";
 import { duration, now } from "../workbench/format.js";
 import { useClock } from "../workbench/parts.js";
 import { useButtonsInSight } from "./buttons_in_sight.ts";
-import { CallButtons, NEW_FOR, Repeats } from "./call_buttons.tsx";
+import { CallButtons, Repeats } from "./call_buttons.tsx";
 import { CallEditor } from "./call_editor.tsx";
 import { useCallInSight } from "./call_in_sight.ts";
 import { type CallList, CallPicker, equalArguments, hasTexts, Objectors, objectorsTo } from "./call_list.tsx";
@@ -107,16 +107,12 @@ function reminderOf(tool: string, chosen: ToolCallRow[]): string {
   return [first.item ? `${tool} for ${nameOf(first)}` : tool, ...values].join(" · ");
 }
 
-/** The card's buttons come back where those of the editor were, so they rest for a moment. */
-function useWasEditing(isEditing: boolean, onEnd: () => void): boolean {
-  const [wasEditing, setWasEditing] = useState(false);
+function useEndOfEdit(isEditing: boolean, onEnd: () => void): void {
+  const wasEditing = useRef(false);
   useEffect(() => {
-    if (isEditing || !wasEditing) return setWasEditing(isEditing);
-    onEnd();
-    const timer = setTimeout(() => setWasEditing(false), NEW_FOR);
-    return () => clearTimeout(timer);
+    if (wasEditing.current) onEnd();
+    wasEditing.current = isEditing;
   }, [isEditing]);
-  return wasEditing;
 }
 
 export function ToolCalls({ card, calls, acts }: Props) {
@@ -142,7 +138,7 @@ export function ToolCalls({ card, calls, acts }: Props) {
   const allowed = calls.rows.filter(isAllowed);
   const ticks = hasTicks.current && allowed.length ? ticked : undefined;
   const isEditing = rows.some(marks.edited.has);
-  const wasEditing = useWasEditing(isEditing, () => isOfItems || frame.current?.closest(".slot")?.scrollTo(0, 0));
+  useEndOfEdit(isEditing, () => isOfItems || frame.current?.closest(".slot")?.scrollTo(0, 0));
   const offered = isEditing ? [] : rows.filter(isAllowed);
   const isForAll = isList && !list.alone;
   const chosen = offered.filter(ticks?.has ?? list.covers);
@@ -233,7 +229,6 @@ export function ToolCalls({ card, calls, acts }: Props) {
           reminder={ticks || (!isCallInSight && !isList && !list.alone) ? reminderOf(calls.tool, chosen) : ""}
           scope={isForAll ? scope : ""}
           picked={isForAll && hasPicker && list.hasPicked ? list.picked.find(isAllowed) : undefined}
-          isReplaced={list.isReplaced || wasEditing}
           onVoted={() => list.answerAlone("")}
         >
           {list.alone && (

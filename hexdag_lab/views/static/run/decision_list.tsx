@@ -124,8 +124,6 @@ export function DecisionList({ list, acts, isFolded, hasKeys, onOpen, outcomeOf 
   };
   const actAndNote: Acts = (action) => {
     state.hasActed = true;
-    // A button loses the focus while it is disabled.
-    if (frame.current?.querySelector("button:focus-visible")) focusOn(frame.current, OPEN_CARD);
     return acts(action).finally(() => setTimeout(() => (state.hasActed = false), OUTCOME_MS));
   };
   useEffect(() => {

@@ -150,7 +150,6 @@ function Brief({ card, acts, isDrawn, select, review }: BriefProps) {
         <button
           type="button"
           class={mayVote(card) && !card.is_drawn_whole && !card.is_suspended ? "leading" : "link"}
-          data-act="open"
           onClick={review}
         >
           Review

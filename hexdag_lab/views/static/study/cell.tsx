@@ -7,6 +7,7 @@ import { EditButtons } from "../file/edit_buttons.tsx";
 import { HistoryFold, Restored } from "../file/history.tsx";
 import type { PlanData, RestoredData, ReviewData, ShownParts, StudyCellData } from "../messages.d.ts";
 import { Link, Prose, Said } from "../review/controls.tsx";
+import { DecidingButton } from "../review/deciding_button.tsx";
 import { Findings } from "../review/findings.tsx";
 import { Host } from "../review/host.ts";
 import { Review } from "../review/review.tsx";
@@ -237,7 +238,9 @@ function OfStudy(props: PhaseProps & { say: (text: string) => void; children: Co
   };
   const alternative = data.simpler && (
     <p>
-      <Link act={reviewSimpler}>Reject this, and review the simpler experiment {data.simpler}</Link>
+      <DecidingButton about={`${data.proposal} ${data.simpler}`} class="link" onClick={reviewSimpler}>
+        Reject this, and review the simpler experiment {data.simpler}
+      </DecidingButton>
     </p>
   );
   return (

@@ -2,6 +2,7 @@
 
 import { html } from "htm/preact";
 import { useEffect, useRef, useState } from "preact/hooks";
+import { DecidingButton } from "../review/deciding_button.tsx";
 import { now } from "./format.js";
 
 export const STATE_WORDS = {
@@ -49,13 +50,14 @@ export function Tabs({ names, open, pick, label, children = /** @type {unknown} 
       tabIndex=${name === open ? 0 : -1} onClick=${() => pick(name)}>${text ?? name}</button>`)}</div>${children}</div>`;
 }
 
-// A button for what cannot be undone: it asks once more.
+// A button for what cannot be undone: it asks once more. With `about`, it is a deciding button.
 export function Twice({ label, again, act, ...rest }) {
   const [until, sure] = useState(0);
   const asked = until > now();
   useClock(asked);
-  return html`<button type="button" ...${rest} class=${`${rest.class ?? ""} ${asked ? "danger" : ""}`}
-    onClick=${() => { if (asked) { sure(0); act(); } else sure(now() + 5); }}>${asked ? again : label}</button>`;
+  const [Button, guard] = rest.about ? [DecidingButton, { keepsFocus: !asked }] : ["button", {}];
+  return html`<${Button} type="button" ...${rest} ...${guard} class=${`${rest.class ?? ""} ${asked ? "danger" : ""}`}
+    onClick=${() => { if (asked) { sure(0); act(); } else sure(now() + 5); }}>${asked ? again : label}<//>`;
 }
 
 // Lines that nodes have printed: [node, text, stream, left out]. It stays at the end unless somebody scrolls up.

@@ -17,7 +17,7 @@ import { Agents, Workers } from "../pages/members.js";
 import { Runs } from "../pages/runs.js";
 import { NoticeBar, WithNotices } from "../review/notices.tsx";
 import { Review } from "../review/review.tsx";
-import { restoreSources, scrolledThrough } from "../review/sources.ts";
+import { restoreSources } from "../review/sources.ts";
 import { followTheme } from "../review/theme.ts";
 import { Keys } from "../run/keys.tsx";
 import { RunPage } from "../run/page.tsx";
@@ -170,14 +170,14 @@ function Pages({ bench, View }) {
     <div class="shown">${note}${me.pages && html`<p class="dim signed-in">${me.who}${signOut && " ·"}${signOut}</p>`}${place.page === "Run" ? html`<${RunOrFile} bench=${bench} parts=${parts} />` : place.page === "Compare" && hasVersions ? html`<${CompareFile} key=${place.file} of=${history} bench=${bench} ours=${place.run && data?.one && compareOurs()} />` : data?.none === true ? html`<main class="page"><h2>${place.page}</h2>${place.file ? html`<${Empty}>${WITHOUT_RUN[place.page]}<//>` : html`<${NoRuns} />`}</main>` : data ? shown[place.page]() : loading}</div>`;
 }
 
-// -- keys: each presses a button that is there, so they allow nothing else
+// -- keys: they open a search and move between cards. None decides, because any letter may be part of a sentence.
 
-const CHOICES = { a: "approve", r: "reject", c: "request_changes", Enter: "open" };
+const STEPS = { j: 1, n: 1, k: -1, p: -1 };
 const FIELDS = "input:not([type=checkbox]), textarea";
 
-// The graph hears "/" only while it has the focus. Elsewhere, the letters of the word that follows would be shortcuts.
+// The graph hears "/" only while it has the focus.
 function openSearch(event, scope) {
-  const search = [...scope.querySelectorAll("button.box-search, .box-search input")].find((one) => one.checkVisibility());
+  const search = [...scope.querySelectorAll("button.box-search, .box-search input, .findings-field input")].find((one) => one.checkVisibility());
   if (!search) return;
   event.preventDefault();
   search.focus();
@@ -186,37 +186,20 @@ function openSearch(event, scope) {
 
 function pressed(event, root, bench) {
   const at = root.activeElement;
-  // A field goes with its card when a colleague decides that. The rest of the sentence must not vote on another card.
-  if (at || ["Tab", "Escape"].includes(event.key)) bench.isTyping = at?.matches(FIELDS) && !["Enter", "Escape"].includes(event.key);
-  else if (bench.isTyping) return;
-  // In a notebook, "a" adds a cell, and is pressed from habit. There and in an app, no single key votes.
-  const mayVote = bench.parts.me?.keys;
-  if (!mayVote && !at?.closest(".decision-list .card")) return;
-  if (!bench.keys || (!mayVote && event.key === "a") || event.ctrlKey || event.metaKey || event.altKey || event.defaultPrevented) return;
+  // A field goes with its card when a colleague decides that. The rest of the sentence must not open another card.
+  if (["Tab", "Escape"].includes(event.key)) bench.isTyping = false;
+  else if (at?.matches(FIELDS)) bench.isTyping = true;
+  if (bench.isTyping || !bench.keys || event.ctrlKey || event.metaKey || event.altKey || event.defaultPrevented) return;
   if (at?.matches("input:not([type=checkbox]), select, textarea, canvas, .talk *, .cases *, .item-table:has(.case-stages) *, .call-editor, .call-editor *")) return;
   if (event.key === "/") return void openSearch(event, at?.closest(".card:has(.box-search)") ?? root);
-  const cards = [...root.querySelectorAll(".card[data-proposal], .review[data-proposal]")].filter((one) => one.checkVisibility()), card = at?.closest(".card") ?? cards[0];
-  const step = { j: 1, n: 1, k: -1, p: -1 }[event.key], choice = CHOICES[event.key];
-  if (!card || (!step && !choice) || (event.key === "Enter" && at !== card)) return;
-  if (choice && at?.closest(".boxes")) return; // Escape leads from the search to the graph, where the next word must not vote
+  if (!bench.parts.me?.keys && !at?.closest(".decision-list .card")) return;
+  const cards = [...root.querySelectorAll(".card[data-proposal], .review[data-proposal]")].filter((one) => one.checkVisibility());
+  const step = STEPS[event.key], place = cards.indexOf(at?.closest(".card"));
+  if (!step || !cards.length) return;
   event.preventDefault();
-  if (step) {
-    const next = at?.closest(".card") ? cards[(cards.indexOf(card) + step + cards.length) % cards.length] : card;
-    next.focus();
-    return void next.scrollIntoView({ block: "nearest" });
-  }
-  const button = card.querySelector(`[data-act=${choice}]`) ?? (card.matches(".brief") && card.querySelector("[data-act=open]") || null), reason = card.querySelector(`:scope:has([data-act=${choice}]) input.reason`);
-  if (!mayVote && !reason && button?.dataset.act !== "open") return;
-  if (event.key === "a" && (!scrolledThrough(card, root) || event.repeat)) return; // a held key would approve the next one too
-  if (event.key === "a" || event.key === "Enter" || !reason) return void button?.click();
-  reason.focus();
-  const { placeholder } = reason;
-  reason.onblur = () => Object.assign(reason, { placeholder, onkeydown: null, onblur: null }); // a later reason may be for a yes
-  reason.placeholder = choice === "reject" ? "reason (Enter rejects)" : "what should change? (Enter sends it)";
-  reason.onkeydown = (typed) => {
-    if (typed.key === "Escape") reason.blur();
-    if (typed.key === "Enter") setTimeout(() => button.click());
-  };
+  const next = place < 0 ? cards[0] : cards.at((place + step) % cards.length);
+  next.focus();
+  next.scrollIntoView({ block: "nearest" });
 }
 
 // `View` replaces the run of a cell, see widgets/views.js.
@@ -233,7 +216,6 @@ export function render({ model, el, View = /** @type {unknown} */ (undefined) })
   const keys = (event) => pressed(event, root, bench);
   const keyboard = model.get("cell") ? el : document; // keys that are typed elsewhere on a user's page are not ours
   keyboard.addEventListener("keydown", keys);
-  box.addEventListener("focusin", ({ target }) => { bench.isTyping = target.matches(FIELDS); });
   box.addEventListener("pointerdown", () => { bench.isTyping = false; });
   // ipywidgets tells a view that its connection to the kernel has changed; it has one when it is drawn.
   const disconnected = () => {
