@@ -9,12 +9,14 @@ from __future__ import annotations
 import sys
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, nullcontext
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from contextvars import ContextVar
-from functools import cache
+from functools import cache, partial
 from typing import Any
 
 from hexdag_lab.pickling.ship import is_own
+
+_LOCKS = ("_ModuleLockManager", "_HierarchicalLockManager")  #: in `importlib`; the second is for a name with a dot
 
 
 class ImportClock:
@@ -61,6 +63,8 @@ clock: ContextVar[ImportClock | None] = ContextVar("hexdag_lab_import_clock", de
 
 def _is_users(name: str) -> bool:
     """Whether a module is the user's own, whose import may do real work."""
+    while name not in sys.modules and "." in name:  # its package is imported first
+        name = name.rpartition(".")[0]
     module = sys.modules.get(name)
     return module is not None and is_own(name, module)
 
@@ -69,13 +73,13 @@ def _is_users(name: str) -> bool:
 def install_clock() -> None:
     """Let the clocks of this process run. Only for processes that belong to the lab."""
     bootstrap: Any = sys.modules["_frozen_importlib"]
-    lock: Any = getattr(bootstrap, "_ModuleLockManager", None)
+    for name in _LOCKS:
+        if (lock := getattr(bootstrap, name, None)) is not None:
+            setattr(bootstrap, name, partial(_timed_lock, lock))
 
-    @contextmanager
-    def timed_lock(name: str) -> Iterator[None]:
-        running = clock.get()
-        with running.timing(name) if running else nullcontext(), lock(name):
-            yield
 
-    if lock is not None:
-        bootstrap._ModuleLockManager = timed_lock
+@contextmanager
+def _timed_lock(lock: Callable[[str], AbstractContextManager[object]], name: str) -> Iterator[None]:
+    running = clock.get()
+    with running.timing(name) if running else nullcontext(), lock(name):
+        yield
