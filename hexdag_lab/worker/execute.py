@@ -14,7 +14,7 @@ import inspect
 import os
 import time
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import closing, contextmanager, suppress
 from contextvars import copy_context
 from dataclasses import replace
 from functools import partial
@@ -55,7 +55,7 @@ from .calls import (
 )
 from .cell.capture import Cell, NoCell
 from .context import UNCHANGED, AttemptSuspended, CodeBlob, Note, RunContext, SendMessage, Skip
-from .failures import ExplainedFailure, failure_of
+from .failures import ExplainedFailure, drop_library_frames, failure_of
 from .files.watch import Watch
 from .maps import attempt as map_attempt
 from .maps import listening_items
@@ -135,6 +135,7 @@ def _run_attempt(
         elif not isinstance(error, AttemptMoved):  # a moved node runs on another worker now, which reports its end
             failure = replace(failure_of(error), output=cell.kept(services.keep))
             send(ms.Failed(time.time(), task.node, task.fence, stopwatch.seconds(), failure, services.worker))
+        drop_library_frames(error)
         return NOTHING
 
 
@@ -195,9 +196,11 @@ class _Attempt:
             success = self._load_and_call(code)
         except (Skip, WouldListen) as skip:  # `WouldListen`: it would wait for a message where none can come
             send(ms.Skipped(time.time(), task.node, task.fence, self._stopwatch.seconds(), str(skip)))
+            drop_library_frames(skip)
             return NOTHING
         except AttemptSuspended as suspension:
             self._report_suspension(suspension)
+            drop_library_frames(suspension)
             return NOTHING
         return self._report_success(success)
 
@@ -652,7 +655,8 @@ def call_in_time(
     import_clock = clock.get()
     slot_claim = services.seat or SlotClaim(function_of(task))  # there is no `seat` outside of a pool
     # `running` can stop the call. `Awaiting` tells the shared event loop how to treat the call, if it is async.
-    running = RunningCall(Awaiting(slot_claim, task.label or task.node, log))
+    awaiting = Awaiting(slot_claim, task.label or task.node, log)
+    running = RunningCall(awaiting)
     if services.withdrawal is not None:
         services.withdrawal.watch(running)
     step_scope = current_scope()  # None while the code is being loaded
@@ -666,14 +670,20 @@ def call_in_time(
             services.threads.apply()  # limits the threads of native libraries, such as OpenMP
         return context.run(running.run, call)
 
-    if task.timeout is None:
-        return make_call(running)
-    import_seconds = import_clock.seconds if import_clock else lambda: 0.0
-    wait_seconds = step_scope.waited if step_scope is not None else lambda: 0.0
-    return call_with_timeout(
-        task.timeout, make_call, services.stray, import_seconds,
-        helper=services.helper, running=running, waited=wait_seconds,
-    )  # fmt: skip
+    with closing(awaiting):
+        if task.timeout is None:
+            return make_call(running)
+        import_seconds = import_clock.seconds if import_clock else lambda: 0.0
+        wait_seconds = step_scope.waited if step_scope is not None else lambda: 0.0
+        return call_with_timeout(
+            task.timeout,
+            make_call,
+            services.stray,
+            import_seconds,
+            helper=services.helper,
+            running=running,
+            waited=wait_seconds,
+        )
 
 
 # -- results

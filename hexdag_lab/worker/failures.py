@@ -204,6 +204,23 @@ def _trace(error: BaseException, causes: int = MAX_CAUSES) -> str:
     return f"{earlier}{type(cause).__name__}: {message_of(cause)}\n\nand then:\n{text}" if earlier else text
 
 
+def drop_library_frames(error: BaseException | None, causes: int = MAX_CAUSES) -> None:
+    """Leave only the user's frames in the tracebacks of a reported error and its causes.
+
+    The others lead to a task that refers to the error again, and that cycle would keep the node's inputs in memory.
+    `secrets_near` needs the user's frames, in case another attempt raises the same error."""
+    if error is None or causes < 0:
+        return
+    own_trace = None
+    for frame, line in reversed(list(traceback.walk_tb(error.__traceback__))):
+        if not is_library_file(frame.f_code.co_filename):
+            own_trace = TracebackType(own_trace, frame, frame.f_lasti, line or 0)
+    BaseException.with_traceback(error, own_trace)  # an assignment would fail for a frozen dataclass
+    members = error.exceptions if isinstance(error, BaseExceptionGroup) else ()
+    for cause in (error.__cause__, error.__context__, *members):
+        drop_library_frames(cause, causes - 1)
+
+
 def _frames(tb: TracebackType | None) -> list[traceback.FrameSummary]:
     """Return the frames of a traceback. A function from a cell that this process lacks gets its stored lines."""
     frames = []

@@ -25,6 +25,10 @@ class Awaiting:
         self._has_lent = self._is_named = False
         self._names: tuple[str, ...] = ()  # in the awaited code, which a node made of text has only by now
 
+    def close(self) -> None:
+        """Let go of the node's log, which leads to its inputs. The loop's objects may refer to this one for long."""
+        self._log = lambda _: None
+
     def may_use_shared_loop(self, awaitable: Awaitable[object]) -> bool:
         """Return whether an awaitable can run beside those of other attempts."""
         code = getattr(awaitable, "cr_code", None)

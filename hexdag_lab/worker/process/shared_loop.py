@@ -101,6 +101,14 @@ class _Handover(NamedTuple):
         return len(self.steps) < MAX_STEPS and bool(queue) and queue[-1] is self.handle
 
 
+class _Timer:
+    """A callback that the active task of a call has scheduled for later."""
+
+    def __init__(self, call: LoopCall, callback: Callable[[], object]) -> None:
+        self.call, self.task, self.callback = call, call.active_task, callback
+        self.handle: asyncio.TimerHandle | None = None  #: by which it can be cancelled, until it has fired
+
+
 class _Loop(asyncio.SelectorEventLoop):
     _ready: deque[asyncio.Handle]
     _debug: bool
@@ -173,20 +181,21 @@ class _Loop(asyncio.SelectorEventLoop):
         self, when: float, callback: Callable[..., object], *args: Any, context: Context | None = None
     ) -> asyncio.TimerHandle:
         self.wait_for_turn()
-        call = _current.get()
-        task = 0 if call is None else call.active_task
+        if (call := _current.get()) is None:
+            return super().call_at(when, callback, *args, context=context)
+        timer = _Timer(call, partial(callback, *args))
+        timer.handle = super().call_at(when, self._fire, timer, context=context)
+        return timer.handle
 
-        def fire() -> None:
-            # A timeout that fires in the middle of its task's step would cancel an `await` after its block.
-            if call is not None and call.is_overtaken(task):
-                super(_Loop, self).call_at(self.time() + POLL_INTERVAL, fire)
-            elif not timer.cancelled():
-                if call is not None:
-                    call.active_task = task  # it may set the next timer
-                callback(*args)
-
-        timer = super().call_at(when, fire, context=context)
-        return timer
+    def _fire(self, timer: _Timer) -> None:
+        # A timeout that fires in the middle of its task's step would cancel an `await` after its block.
+        if timer.call.is_overtaken(timer.task):
+            super().call_at(self.time() + POLL_INTERVAL, self._fire, timer)
+            return
+        handle, timer.handle = timer.handle, None  # or that cycle would keep the attempt's context, with its inputs
+        if handle is not None and not handle.cancelled():
+            timer.call.active_task = timer.task  # it may set the next timer
+            timer.callback()
 
     def create_task(self, coro: Any, **options: Any) -> asyncio.Task[Any]:
         user, connection = _current.get() or _guest.get(), self.connections.of_session(coro)

@@ -251,7 +251,7 @@ def call_with_timeout(
         _join(thread, seconds, lambda: importing() + running.stalled(), waited)
         if thread.is_alive():
             raise TimeoutError(f"no result after {seconds:g} s; {_stop(thread, running, stray)}")
-    ok, value = results[0]
+    ok, value = results.pop()  # an error's traceback leads to this list, and that cycle would keep the inputs
     if not ok:
         raise value
     return value

@@ -108,10 +108,14 @@ class Tries:
         self._has_fault = False
         self._new_results: list[Tried] = []  # those that this attempt has stored
 
+    @property
+    def toolset(self) -> _RecordingToolset:
+        """The model's tool. It is not kept here, because that cycle would hold the inputs in memory."""
+
         def run_python(code: str) -> Any:  # pydantic-ai would warn that a `TryRecord` has no schema
             return self._take_step(TRY_TOOL, self._run, code)
 
-        self.toolset = _RecordingToolset(FunctionToolset([Tool(run_python, description=prompts.TOOL)]), self)
+        return _RecordingToolset(FunctionToolset([Tool(run_python, description=prompts.TOOL)]), self)
 
     @property
     def first_line(self) -> str:
