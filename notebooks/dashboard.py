@@ -5,7 +5,7 @@ it is busy. It prints an address that signs the lab's owner in: at once with `--
 opened. Without that or a login, a page shows nothing.
 
 With `panel serve --basic-auth users.json`, whoever logs in votes under the login's name. With OAuth, where anybody may
-log in, only those vote whom HEXDAG_LOGINS names: "marie@example.org=marie lea@example.org=lea".
+log in, only those see the lab whom HEXDAG_LOGINS names: "marie@example.org=marie lea@example.org=lea".
 """
 
 import os

@@ -97,10 +97,10 @@ def provider() -> Iterator[str]:
 
 @pytest.mark.parametrize(
     ("user", "who"),
-    [("m@example.org", "Signed in as marie (login)"), ("marie", "Not signed in (read-only)")],
+    [("m@example.org", "Signed in as marie (login)"), ("marie", "Your login may not see this lab")],
     ids=["one who is named", "one who only has the name"],
 )
-def test_of_those_who_log_in_elsewhere_only_they_vote_whom_the_owner_has_named(
+def test_of_those_who_log_in_elsewhere_only_they_look_whom_the_owner_has_named(
     lab_process: Process,
     start: Start,
     pages: Pages,

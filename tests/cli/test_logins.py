@@ -109,6 +109,67 @@ def test_panels_server_lets_nobody_in_by_the_name_of_a_missing_file(shell: Shell
     assert RUN not in page(address, "users.json")
 
 
+def cookies_after_login(address, password):
+    """The cookies of a browser that has logged in as dana, but has not opened a page yet."""
+    form = {"username": "dana", "password": password}
+    return httpx.post(httpx.URL(address).join("/login"), data=form, trust_env=False, timeout=60).cookies
+
+
+def sees_lab(address, cookies):
+    """Open a page with some cookies, which it may change."""
+    with httpx.Client(trust_env=False, timeout=60, cookies=cookies.jar) as browser:
+        return any(RUN in browser.get(address).text for _ in range(3))
+
+
+@pytest.mark.slow
+def test_only_a_login_with_the_real_password_counts_and_it_outlives_a_restart(shell, users):
+    shell.environment["PANEL_COOKIE_SECRET"] = "of this test"
+    command = shell.command
+
+    server, address = served_by_panel(shell, "--basic-auth=user.json")
+    mistyped = [cookies_after_login(address, "user.json") for _ in range(3)]
+    users.with_name("user.json").write_text('{"dana": "swordfish"}')
+    assert not sees_lab(address, mistyped[0]), "the file has appeared before the app was loaded"
+    assert "user" not in mistyped[0], "so the next visit leads to the form"
+    server.terminate()
+
+    users.write_text('{"dana": "swordfish"}')
+    server, address = served_by_panel(shell, "--basic-auth=users.json")
+    early = cookies_after_login(address, "swordfish")
+    assert sees_lab(address, early), "it has logged in before the app was loaded"
+    assert not sees_lab(address, mistyped[1])
+    late = cookies_after_login(address, "swordfish")
+    server.terminate()
+
+    users.write_text('{"dana": "swordfish", "marie": "a new colleague"}')
+    shell.command = command
+    server = shell.start("serve", "--port=0", "--basic-auth=users.json")
+    address = re.findall(r"(http\S+)\?token=", line_with("token=", server))[0]
+    for cookies, status in [(early, 200), (late, 200), (mistyped[2], 401)]:
+        assert httpx.get(f"{address}api/health", cookies=cookies, trust_env=False).status_code == status
+        assert sees_lab(address, cookies) == (status == 200)
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("users")
+def test_with_oauth_only_the_named_logins_may_look(shell):
+    from tornado.web import create_signed_value
+
+    oauth = ["--oauth-provider=generic", "--oauth-key=id", "--oauth-secret=s3cret", "--cookie-secret=of this test"]
+    server = shell.start("serve", "--port=0", *oauth, "--login=d@example.org=dana")
+    address = re.findall(r"(http\S+)\?token=", line_with("token=", server))[0]
+
+    def cookies_of(login):  # as Panel sets them after the provider's answer
+        return httpx.Cookies({"user": create_signed_value("of this test", "user", login).decode()})
+
+    for login, is_named in [("d@example.org", True), ("dana", False), ("stranger@example.org", False)]:
+        assert sees_lab(address, cookies_of(login)) == is_named
+        for path in ("api/health", "metrics"):
+            assert httpx.get(address + path, cookies=cookies_of(login), trust_env=False).is_success == is_named
+    # Its author could join that session by websocket.
+    assert not sees_lab(f"{address}?bokeh-session-id=chosen-by-a-link", cookies_of("d@example.org"))
+
+
 @pytest.mark.slow
 def test_panels_server_says_on_the_page_that_a_folder_is_no_store(shell):
     shell.environment["HEXDAG_STORE"] = str(shell.home / ".hexdag")

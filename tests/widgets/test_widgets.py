@@ -98,6 +98,7 @@ def test_approvals_vote_only_with_a_name_and_do_nothing_else(widgets: Any, lab: 
     [
         ({}, None, None, ("dana", "app")),
         ({"basic_auth": {"lea": "secret"}}, "lea", None, ("lea", "login")),
+        ({"basic_auth": {"lea": "not what was typed"}}, "lea", None, None),
         ({"basic_auth": {"lea": "secret"}}, "guest", None, None),
         ({"basic_auth": "one password for all names"}, "lea", None, None),
         ({"oauth_provider": "github"}, "lea", None, None),
@@ -107,11 +108,13 @@ def test_approvals_vote_only_with_a_name_and_do_nothing_else(widgets: Any, lab: 
 def test_on_a_server_with_logins_by_does_not_count(
     monkeypatch: pytest.MonkeyPatch, config: dict[str, Any], user: str | None, logins: Any, expected: Any
 ) -> None:
+    from hexdag_lab.views.web import sign_in
     from hexdag_lab.widgets.deciding import WidgetVoter
 
-    settings = SimpleNamespace(**{"basic_auth": None, "oauth_provider": None, **config})
-    panel = SimpleNamespace(config=settings, state=SimpleNamespace(user=user))
-    monkeypatch.setattr("hexdag_lab.views.web.sign_in.pn", panel)
+    settings = SimpleNamespace(**{"basic_auth": None, "oauth_provider": None, "cookie_secret": "s", **config})
+    panel = SimpleNamespace(config=settings, state=SimpleNamespace(user=user, curdoc=None))
+    monkeypatch.setattr(sign_in, "pn", panel)
+    panel.state.cookies = {sign_in.PROOF_COOKIE: sign_in._proof(user, "secret")}
     assert WidgetVoter("dana", logins).identity(served=True, owner="dana") == expected
 
 

@@ -39,7 +39,7 @@ def test_panel_keeps_its_logins(caplog, monkeypatch, tmp_path):
     assert hasattr(sign_in.pn.config, "_basic_auth_")
     (tmp_path / "users.json").write_text('{"dana": "s3cret"}')
     monkeypatch.setattr(sign_in.pn, "config", SimpleNamespace(basic_auth=str(tmp_path / "users.json")))
-    assert_warns_once_of(caplog, "_basic_auth_", sign_in.passwords)
+    assert_warns_once_of(caplog, "_basic_auth_", sign_in.file_passwords)
 
 
 def test_ipykernel_has_a_thread_that_reads(caplog, monkeypatch):

@@ -53,7 +53,11 @@ def add(commands: Commands) -> None:
         variable = f"PANEL_OAUTH_{name.upper().replace('-', '_')}"
         serve.add_argument(f"--oauth-{name}", metavar="TEXT", help=f"for that provider; default: ${variable}")
     serve.add_argument(
-        "--login", action="append", default=[], metavar="LOGIN=AGENT", help="the agent for a login; repeatable"
+        "--login",
+        action="append",
+        default=[],
+        metavar="LOGIN=AGENT",
+        help="the agent for a login; with OAuth, no other login may look; repeatable",
     )
     text = "keep people logged in after a restart; default: the environment variable PANEL_COOKIE_SECRET"
     serve.add_argument("--cookie-secret", metavar="TEXT", help=text)

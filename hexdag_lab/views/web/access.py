@@ -2,7 +2,7 @@
 
 With a file of names and passwords, the lab's owner has chosen who can log in, so a login counts as the agent of that
 name. With OAuth, anybody who has an account elsewhere can log in, and names prove nothing. Then `logins` maps each
-login to its agent, and all other users are read-only.
+login to its agent, and nobody else may look.
 
 Logins fail closed. Panel takes a `basic_auth` that names no file as the password of every user, and starts OAuth
 without a key, so both are checked here first.

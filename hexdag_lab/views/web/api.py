@@ -52,6 +52,7 @@ from hexdag_lab.views.session.user_session import Identity, Success, UserSession
 
 from . import metrics
 from .access import Access, basic_user
+from .sign_in import Passwords
 
 POLL_INTERVAL = 0.5  #: seconds between two checks for changes while a request waits
 TIMEOUT = 20.0  #: seconds after which a waiting request is answered without changes
@@ -64,14 +65,14 @@ CallCards = dict[str, tuple[RunState, dict[str, Any]]]
 
 
 def routes(
-    lab: Lab, tokens: Mapping[str, str], access: Access | None = None, passwords: Mapping[str, str] | None = None
+    lab: Lab, tokens: Mapping[str, str], access: Access | None = None, passwords: Passwords | None = None
 ) -> list[Any]:
     """The routes of the API; `tokens`: token -> agent id. `access` and `passwords` are the dashboard's."""
     given = {"lab": lab, "tokens": tokens, "rates": defaultdict(lambda: RateLimit(MOST_REQUESTS))}
     handlers = {"/api/state": _State, "/api/vote": _Vote, "/api/answer": _Answer, "/api/test": _StartTest}
     handlers |= {"/api/cases": _Cases, "/api/retry": _Retry, "/api/rate": _Rate}
     handlers |= {"/api/withdraw": _Withdraw, "/api/act": _CardAction}
-    logins = {**given, "access": access or Access(tokens), "passwords": passwords or {}}
+    logins = {**given, "access": access or Access(tokens), "passwords": passwords or Passwords({})}
     with_logins = [("/api/add", _Add, logins), ("/api/health", _Health, logins), ("/metrics", _Metrics, logins)]
     return [*((path, handler, given) for path, handler in handlers.items()), *with_logins]
 
@@ -397,7 +398,7 @@ class _LoginHandler(_QueueHandler):
 
     It takes no cookie, which a browser would also send for another site's form."""
 
-    def initialize(self, access: Access, passwords: Mapping[str, str], **given: Any) -> None:  # type: ignore[override]
+    def initialize(self, access: Access, passwords: Passwords, **given: Any) -> None:  # type: ignore[override]
         super().initialize(**given)
         self.access = access
         self.passwords = passwords
@@ -472,7 +473,10 @@ class _MonitoringHandler(_LoginHandler):
         user = None
         if self.settings.get("cookie_secret"):
             user = (self.get_signed_cookie("user", max_age_days=config.oauth_expiry) or b"").decode()
-        identity = self.access.identity({}, user, {name: cookie.value for name, cookie in self.cookies.items()})
+        cookies = {name: cookie.value for name, cookie in self.cookies.items()}
+        if self.passwords and not self.passwords.accepts(user, cookies):
+            user = None
+        identity = self.access.identity({}, user, cookies)
         return None if identity is None else identity.agent
 
     def statuses(self) -> dict[str, Any]:

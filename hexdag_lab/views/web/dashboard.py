@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import gc
 import json
+import logging
 import signal
 from collections.abc import Callable, Mapping, MutableMapping
 from contextvars import Context
@@ -32,8 +33,20 @@ from hexdag_lab.views.session.user_session import Identity
 from hexdag_lab.views.session.workbench import START, PageAddress, SendToPage, Workbench
 
 from . import api
-from .access import GUEST, Access, checked_options, tokens_for
-from .sign_in import FORGET_TOKEN, cookies_of, delete_cookie, exchange_token, passwords, request_of
+from .access import Access, checked_options, tokens_for
+from .sign_in import (
+    FORGET_TOKEN,
+    Passwords,
+    cookies_of,
+    current_user,
+    delete_cookie,
+    exchange_token,
+    file_passwords,
+    give_proofs,
+    has_password_file,
+    renew_login,
+    request_of,
+)
 
 __all__ = ["TITLE", "address_of", "in_cell", "run", "serve", "session", "tokens_for"]
 
@@ -43,6 +56,8 @@ SIGN_IN = "This lab is not public. Open the address with the token that its serv
 SIGNED_OUT = "You have signed out. To sign in again, open the address with the token that the server printed."
 SIGN_OUT = "sign_out"  #: the argument of the address that ends a token's sessions
 NO_LOGINS = "Nobody can log in, because the server cannot use its login file. The server's log says why."
+LOG_IN_AGAIN = "Your login is no longer valid. Reload this page to log in again."
+NOT_NAMED = "Your login may not see this lab. Its owner can add you with --login, or in HEXDAG_LOGINS."
 REFUSAL = BASE_TEMPLATE.environment.from_string('<!DOCTYPE html><title>{{ title }}</title><p lang="en">{{ why }}</p>')
 COLLECT_DELAY = 0.5  #: seconds; pages that close together are collected together
 #: Panel's page without margins, and with the width of the screen; else a phone shows a desktop page with tiny buttons.
@@ -61,9 +76,12 @@ PAGE = BASE_TEMPLATE.environment.from_string(
     '{% block inner_body %}<script type="application/json" id="first">{{ first }}</script>'
     '<template id="panel">{{ bokeh_js }}{{ super() }}</template><script>{{ workbench }}</script>{% endblock %}'
 )
+_log = logging.getLogger(__name__)
 
 
-def session(lab: Lab, tokens: Mapping[str, str], logins: Mapping[str, str] | None = None) -> Any:
+def session(
+    lab: Lab, tokens: Mapping[str, str], logins: Mapping[str, str] | None = None, *, passwords: Passwords | None = None
+) -> Any:
     """Create the workbench for the session that Panel is opening.
 
     Without a token or a login, a visitor sees nothing, since other accounts of this machine can reach its port.
@@ -73,12 +91,18 @@ def session(lab: Lab, tokens: Mapping[str, str], logins: Mapping[str, str] | Non
     Args:
         lab: The lab to show.
         tokens: The agent of each token.
-        logins: The agent of each login. By default, a login with a password is the agent of that name.
+        logins: The agent of each login. By default, a login with a password is the agent of that name. With OAuth,
+            nobody else may look.
+        passwords: Those of the server. By default, they come from the file of `panel serve --basic-auth`.
     """
     arguments, document = pn.state.session_args, pn.state.curdoc
     if document is None:  # not in a server
         return Dashboard(lab, None, START, Visit())
-    access, user = Access(tokens, logins, bool(pn.config.oauth_provider)), pn.state.user
+    if passwords is None and has_password_file():
+        passwords = file_passwords()
+    if passwords is not None:
+        renew_login(document, passwords)
+    access, user = Access(tokens, logins, bool(pn.config.oauth_provider)), current_user(passwords)
     identity = access.identity(arguments, user, cookies_of(document))
     visit = login_visit(document)
     if cookie := access.cookie(arguments, user, cookies_of(document)):
@@ -89,7 +113,7 @@ def session(lab: Lab, tokens: Mapping[str, str], logins: Mapping[str, str] | Non
         return RefusedPane(SIGNED_OUT)
     if has_ended(visit):
         return RefusedPane(SIGN_IN)
-    if not cookie and (refusal := _refusal(user)):
+    if identity is None and (refusal := _refusal(access, user, passwords)):
         return RefusedPane(refusal)
     exchange_token(document, access, user)
     if isinstance(tokens, MutableMapping):
@@ -160,12 +184,16 @@ def _whole_page(
     return pane
 
 
-def _refusal(user: str | None) -> str:
-    """Why a visitor without a token may not see the lab; empty if the visitor may."""
-    if pn.config.basic_auth and not pn.config.oauth_provider:  # `panel serve --basic-auth`, which checks nothing
-        known = passwords()
-        return NO_LOGINS if known is None else "" if user in known else SIGN_IN
-    return "" if user and user != GUEST else SIGN_IN
+def _refusal(access: Access, user: str | None, passwords: Passwords | None) -> str:
+    """Why a visitor who is no agent may not see the lab; empty if the visitor may."""
+    if user is None:
+        if passwords is None:
+            return SIGN_IN
+        return LOG_IN_AGAIN if passwords else NO_LOGINS
+    if access.open_logins:
+        _log.warning("%r has logged in, but is not among the logins of --login or HEXDAG_LOGINS", user)
+        return NOT_NAMED
+    return ""
 
 
 def address_of(script: str) -> str:
@@ -249,10 +277,14 @@ def serve(
     """
     options = checked_options(options)
     access = Access(tokens, logins, bool(options.get("oauth_provider")))
+    passwords = None
+    if options.get("basic_auth") is not None:
+        passwords = Passwords(options["basic_auth"])
+        give_proofs()
     server = pn.serve(
-        lambda: session(lab, tokens, logins), port=port, address=address, show=False, threaded=False, start=False,
-        title=TITLE, verbose=False, websocket_origin=options.pop("websocket_origin", None),
-        extra_patterns=api.routes(lab, tokens, access, options.get("basic_auth")), **options,
+        lambda: session(lab, tokens, logins, passwords=passwords), port=port, address=address, show=False,
+        threaded=False, start=False, title=TITLE, verbose=False, websocket_origin=options.pop("websocket_origin", None),
+        extra_patterns=api.routes(lab, tokens, access, passwords), **options,
     )  # fmt: skip
     server.io_loop.add_callback(Context().run, _tidy)
     server.io_loop.add_callback(Context().run, _warm)
