@@ -355,7 +355,7 @@ def test_the_dashboards_tab_follows_a_lab_that_is_opened_again(start: Start, hom
 
 
 @pytest.mark.slow
-def test_after_a_reload_no_cell_claims_to_be_up_to_date(jupyterlab: Any, tmp_path: Path) -> None:
+def test_after_a_reload_a_cell_claims_to_be_up_to_date_only_while_its_kernel_lives(jupyterlab: Any, tmp_path: Path) -> None:
     setup = 'import hexdag_lab as hx\nrun = hx.Lab(pool="inline", store="memory://").live()'
     notebook(tmp_path / "live.ipynb", setup, "@hx.node\ndef total():\n    return 552")
     page = jupyterlab(tmp_path / "live.ipynb")
@@ -368,8 +368,14 @@ def test_after_a_reload_no_cell_claims_to_be_up_to_date(jupyterlab: Any, tmp_pat
     page.keyboard.press("Control+s")
     until(lambda: "is up to date" in (tmp_path / "live.ipynb").read_text())
     page.goto(page.url.partition("?")[0] + "?token=tok&reset")
-    expect(line).to_contain_text("no longer follows the run", timeout=90_000)
-    expect(line).not_to_contain_text("up to date")
     page.get_by_text(re.compile(r"Python 3.*\| Idle")).first.wait_for(timeout=90_000)
-    run_cell(page, 1)
-    expect(line).to_contain_text("is up to date")
+    expect(line).to_contain_text("is up to date", timeout=90_000)
+    expect(line).not_to_contain_text("no longer follows the run")
+
+    page.get_by_role("menuitem", name="Kernel").click()
+    page.get_by_text("Shut Down Kernel", exact=True).click()
+    expect(line).to_contain_text("no longer follows the run")
+    page.goto(page.url.partition("?")[0] + "?token=tok&reset")
+    page.get_by_text(re.compile(r"Python 3.*\| Idle")).first.wait_for(timeout=90_000)
+    expect(line).to_contain_text("no longer follows the run")
+    expect(line).not_to_contain_text("up to date")

@@ -51,14 +51,14 @@ class Bench {
     Object.assign(this, { model, box, parts: {}, changed: () => {}, graph: [], told: new Map(), count: 0, groupName: "", keys: true, sources: new Map(), boards: new Set(), conversations: new Set() });
   }
 
-  say(message) { say(this.model, message); }
+  say(message) { if (!this.gone) say(this.model, message); }
 
   go(change) { this.say({ t: "go", ...change }); }
 
   listen(hear) { this.boards.add(hear); return () => this.boards.delete(hear); }
 
   acts(message) {
-    if (this.lost) return Promise.resolve(LOST);
+    if (this.gone || this.lost) return Promise.resolve(this.gone || LOST);
     const n = ++this.count;
     this.say({ t: "do", n, ...message });
     return new Promise((done) => this.told.set(n, done));
