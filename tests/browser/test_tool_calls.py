@@ -8,7 +8,7 @@ from playwright.sync_api import expect
 import hexdag_lab as hx
 from hexdag_lab.lab.notebook.live_options import apply_options
 from hexdag_lab.testing.endpoint import ScriptedEndpoint
-from tests.tools.desk import ME, chat, open_gate, pass_gate, request, requests, result, start, until
+from tests.tools.desk import ME, chat, lines, open_gate, pass_gate, pay, request, requests, result, start, until
 from tests.tools.shipping import shipping
 
 from .conftest import PHONE, Serving
@@ -272,3 +272,22 @@ def test_doubts_with_one_cause_share_a_card_whose_rows_can_differ(lab, address, 
     button(page, "run it again").click()
     assert result(run, "shipping") == {"P1": 5531, "P2": "failed", "P3": "shipped", "P4": "shipped"}
     assert pages.errors == []
+
+
+def test_the_finished_actions_below_a_note_are_kept_with_one_click(lab, address, pages, tmp_path):
+    def currency():
+        return len(hx.context().notes())
+
+    book = str(tmp_path / "book")
+    payers = [hx.NodeSpec(name, lambda currency, book: pay(book, 10)) for name in ("work", "other")]
+    run = start(lab, currency, *payers, book=book)
+    result(run)
+    run.steer("currency", "In euros")
+    requests(lab, 2)
+    page = pages.open(address)
+    heading = "2 calls of pay are already done. Keep it, or do it again?"
+    expect(page.locator(".card h3")).to_contain_text(heading, timeout=90_000)
+    expect(page.locator(".call-choices button")).to_have_text(["keep it", "do it again"])
+    button(page, "keep it").click()
+    result(run)
+    assert (lines(book), pages.errors) == (["10", "10"], [])

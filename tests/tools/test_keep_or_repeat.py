@@ -4,6 +4,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.views.model.finding import HAS_ACTED, finding_of
+from hexdag_lab.views.model.questions import asked
 from hexdag_lab.views.model.tool_calls import call_row, grouped
 from tests.tools.desk import ME, PATIENCE, lines, pay, refund, request, requests, result, start
 
@@ -43,6 +44,15 @@ def test_a_kept_action_can_get_another_result_and_a_failed_one_raises(lab, book)
     with pytest.raises(hx.RunFailed, match="has failed, according to dana"):
         result(run)
     assert lines(book) == ["10"]
+
+
+def test_the_questions_of_several_nodes_share_a_card(lab, book):
+    run = start(lab, currency, work, hx.NodeSpec("other", work), book=book)
+    result(run)
+    run.steer("currency", "In euros")
+    requests(lab, 2)
+    cards = {(card["card"], card["is_about_done"], card["result_with"]) for card in asked(run.state, ME)}
+    assert [card[1:] for card in cards] == [(True, "keep it")]
 
 
 def test_the_card_of_a_note_announces_the_question(lab, book):

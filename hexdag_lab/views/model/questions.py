@@ -102,11 +102,19 @@ def asked(state: RunState, viewer: str = "") -> list[dict[str, Any]]:
         doubt = _doubt_data(question, steps, may_read=card.may_answer)
         key = f"{question.id} {question.number}"
         if question.ask.cause and doubt["calls"] and not card.notes:  # a card shows the notes of only one question
-            key = f"{state.run} {question.node} {question.ask.cause} {card.options}"
+            key = f"{state.run} {_shared_cause(question)} {card.options}"
         barred = "" if card.may_answer else why
         facts = {"card": key, "at": question.at, "barred": barred, "run": state.run, "run_label": label}
         cards.append(card._asdict() | doubt | facts)
     return cards
+
+
+def _shared_cause(question: Question) -> str:
+    """Identify what the questions on one card have in common. One note may reach the actions of many tasks."""
+    ask = question.ask
+    if ask.is_about_done and ask.item is None:
+        return ask.doubt
+    return f"{question.node} {ask.cause}"
 
 
 def _doubt_data(question: Question, steps: list[StepEntry], *, may_read: bool) -> dict[str, Any]:

@@ -1,4 +1,4 @@
-// One card for the questions "was it done?" that have one cause. It takes one answer for all, or one for a row.
+// One card for the questions about actions that have one cause. It takes one answer for all, or one for a row.
 
 import { useState } from "preact/hooks";
 import type { Acts } from "../pages/actions.d.ts";
@@ -21,6 +21,7 @@ export type Doubt = {
   result_with: string;
   doubt: string;
   covers_all: boolean;
+  is_about_done: boolean;
   calls: (InboxRow & { tool: string })[];
   more: number;
 };
@@ -31,6 +32,10 @@ const toolsIn = (all: Doubt[]) => [...new Set(all.flatMap(({ calls }) => calls.m
 
 export function doubtHeading(all: Doubt[]): string {
   const [total, tools] = [callsIn(all), toolsIn(all).join(", ")];
+  if (all[0]?.is_about_done) {
+    const subject = total > 1 ? `${total} calls of ${tools} are` : `${tools} is`;
+    return `${subject} already done. Keep it, or do it again?`;
+  }
   return total > 1 ? `Were ${total} calls of ${tools} done?` : `Was ${tools} done?`;
 }
 
@@ -44,11 +49,13 @@ export function DoubtCard({ all, acts }: { all: [Doubt, ...Doubt[]]; acts: Acts 
   const total = callsIn(all);
   const tools = toolsIn(all);
   const heading = doubtHeading(all);
+  const nodes = [...new Set(all.map(({ node }) => node))];
+  const nameWithoutItem = (row: (typeof rows)[number]) => (nodes.length > 1 ? row.asked.node : row.tool);
   const draw = (row: (typeof rows)[number], columns: string[]) => (
     <Row
       key={row.id}
       row={row}
-      name={row.item ? nameOf(row) : row.tool}
+      name={row.item ? nameOf(row) : nameWithoutItem(row)}
       columns={columns}
       links={
         all.length > 1 &&
@@ -69,14 +76,14 @@ export function DoubtCard({ all, acts }: { all: [Doubt, ...Doubt[]]; acts: Acts 
       <h3>
         {heading}{" "}
         <small class="dim">
-          {first.node} in {first.run_label}
+          {nodes.join(", ")} in {first.run_label}
         </small>
       </h3>
       <p class="warn">
         {total > 1 && "For each: "}
         {first.doubt}
       </p>
-      {first.covers_all && <p class="dim">Your answer also covers later calls of {first.node} with this cause.</p>}
+      {first.covers_all && <p class="dim">Your answer also covers later calls of {nodes.join(", ")} with this cause.</p>}
       <Notes texts={first.notes} tone="warn" />
       {[...new Set(rows.map(({ tool }) => tool))].map((tool) => {
         const ofTool = rows.filter((row) => row.tool === tool);
@@ -120,7 +127,7 @@ function Answers({ all, acts }: { all: [Doubt, ...Doubt[]]; acts: Acts }) {
       {takesResult && (
         <input
           class="reason"
-          placeholder="if it was done: its result, as JSON or text"
+          placeholder={`with “${first.result_with}”: its result, as JSON or text`}
           aria-label="Result"
           value={typed}
           onInput={(event) => type(event.currentTarget.value)}
