@@ -10,6 +10,7 @@ from pathlib import Path
 
 from hexdag_lab.agents import Agent, name_of
 from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.dag.deciding import assumptions_of
 from hexdag_lab.core.dag.intent import OptionChoice
 from hexdag_lab.core.dag.rules import decided_lines
 from hexdag_lab.core.machine import decisions, rule_checks
@@ -37,7 +38,9 @@ def read_rules(connection: Connection, run_id: str) -> None:
 
 
 def _propose_changed_lines(connection: Connection, state: RunState, file: RulesFile) -> None:
-    old, new = decided_lines(state.rulebook.text), decided_lines(file.text)
+    answers = (assumptions_of(spec.answer, node) for node, spec in state.dag.nodes.items())
+    keys = [(each.name, each.question) for assumptions in answers for each in assumptions.values()]
+    old, new = decided_lines(state.rulebook.text, keys), decided_lines(file.text, keys)
     for name, question in {**old, **new}:
         option = new.get((name, question))
         if option == old.get((name, question)):

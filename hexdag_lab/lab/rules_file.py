@@ -4,21 +4,37 @@ from __future__ import annotations
 
 import fcntl
 import os
+import re
 import threading
 import time
 import warnings
 from contextlib import suppress
 from pathlib import Path
 
-from hexdag_lab.core.base.errors import HexdagError, Refused
+from hexdag_lab.core.base.encoding import decode_text, encode_like, line_number
+from hexdag_lab.core.base.errors import HexdagError, Refused, SchemaError
+from hexdag_lab.core.base.field_types import encodable
 from hexdag_lab.core.base.secrets import masked_words
-from hexdag_lab.core.dag.rules import MAX_RULES, decided_lines, lines_that_decide, with_line
+from hexdag_lab.core.dag.rules import (
+    MAX_RULES,
+    AssumptionKey,
+    DecidedLine,
+    lines_that_decide,
+    plain_question,
+    with_line,
+)
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.rules import writes_rules
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.computation import RulesFile
+from hexdag_lab.runtime.artifacts.moved_project import moves_of, store_files
 
 from .connection.connection import Connection
+
+MAX_BYTES = 4 * (MAX_RULES + 1)  #: no character, line end or byte-order mark takes more than four
+_CONFLICT_MARK = re.compile(r"^(<{7,}|>{7,}|\|{7,})( |$)", re.MULTILINE)  # "=======" may underline a heading
+_SHORTEN = "shorten it, and give longer documents to a question as a Path"
+_SAVE_AGAIN = "save it as plain text in UTF-8"
 
 
 def read_file(path: Path | None, known_text: str) -> RulesFile:
@@ -26,36 +42,71 @@ def read_file(path: Path | None, known_text: str) -> RulesFile:
     if path is None:
         return RulesFile()
     try:
-        with path.open(encoding="utf-8-sig") as file:
+        with path.open("rb") as file:
             fcntl.flock(file, fcntl.LOCK_SH)
-            text = file.read(MAX_RULES + 1)
+            data = file.read(MAX_BYTES + 1)
     except FileNotFoundError:
         return RulesFile(known_text, str(path))
-    except UnicodeError:
-        raise Refused(f"{path} is not in UTF-8", rule="rules", fix="save it with that encoding") from None
     except OSError as error:
         fix = "correct that, or open the lab with rules=None"
         raise Refused(f"the rules in {path} cannot be read: {error.strerror}", rule="rules", fix=fix) from None
+    text = _with_newlines(_decoded(path, data))
     if len(text) > MAX_RULES:
-        fix = "shorten it, and give longer documents to a question as a Path"
-        raise Refused(f"{path} has over {MAX_RULES:,} characters, and each prompt would too", rule="rules", fix=fix)
-    for line in lines_that_decide(text):
-        if (other := decided_lines(text)[line.name, line.question]) != line.option:
-            problem = f"{path} has two lines for {line.name}, with {line.option!r} and {other!r}"
-            raise Refused(problem, rule="rules", fix="delete the one that is wrong")
+        raise _too_long(path)
+    _check_contradictions(path, text)
     return RulesFile(masked_words(text), str(path))
 
 
 def write_line(path: Path, line: str) -> None:
-    """Add or replace one line. The file is edited in place, so that its lock, its links and its permissions stay."""
+    """Add or replace one line. Raises `Refused` if the file cannot be read, or could not be afterwards.
+
+    The file is edited in place, so that its lock, its links and its permissions stay."""
     with os.fdopen(os.open(path, os.O_RDWR | os.O_CREAT, 0o666), "r+b") as file:
         fcntl.flock(file, fcntl.LOCK_EX)  # `filelock` would leave a second file in the user's folder
-        old = file.read()
-        new = with_line(old.decode(), line).encode()
-        if new != old:
-            file.seek(0)
-            file.write(new)
-            file.truncate()
+        data = file.read(MAX_BYTES + 1)
+        old = _decoded(path, data)
+        new = with_line(old, line)
+        if new == old:
+            return
+        if len(_with_newlines(new)) > MAX_RULES:
+            raise Refused(f"{path} would have over {MAX_RULES:,} characters", rule="rules", fix=_SHORTEN)
+        new_data = encode_like(new, data)
+        file.seek(0)
+        file.write(new_data)
+        file.truncate()
+
+
+def _decoded(path: Path, data: bytes) -> str:
+    """Return the text of the file, with its own line ends."""
+    if len(data) > MAX_BYTES:
+        raise _too_long(path)
+    try:
+        text = decode_text(data, fix=_SAVE_AGAIN)
+    except SchemaError as error:
+        raise Refused(f"{path}, {error}", rule="rules") from None
+    lines = _with_newlines(text)
+    if mark := _CONFLICT_MARK.search(lines):
+        problem = f"{path}, line {line_number(lines, mark.start())}: a merge has left a conflict"
+        raise Refused(problem, rule="rules", fix="keep the lines that are right, and delete the conflict's marks")
+    return text
+
+
+def _with_newlines(text: str) -> str:
+    return re.sub(r"\r\n?", "\n", text)
+
+
+def _too_long(path: Path) -> Refused:
+    return Refused(f"{path} has over {MAX_RULES:,} characters, and each prompt would too", rule="rules", fix=_SHORTEN)
+
+
+def _check_contradictions(path: Path, text: str) -> None:
+    first_lines: dict[AssumptionKey, DecidedLine] = {}
+    for line in lines_that_decide(text):
+        first = first_lines.setdefault((line.name, plain_question(line.question)), line)
+        if first.option != line.option:
+            places = (f"{each.option!r} in line {line_number(text, each.span[0])}" for each in (first, line))
+            problem = f"{path} has two lines for {line.name}, with {' and '.join(places)}"
+            raise Refused(problem, rule="rules", fix="delete the one that is wrong")
 
 
 def rules_at_start(connection: Connection, inherited_text: str | None, *, has_analyst: bool) -> RulesFile | None:
@@ -95,7 +146,16 @@ def keep_writing(connection: Connection, run_id: str) -> None:
 
 
 def _may_write(connection: Connection, state: RunState) -> bool:
-    return writes_rules(state) and state.rulebook.path == str(connection.rules_path) and not state.finished
+    return writes_rules(state) and not state.finished and _is_own_file(connection, state.rulebook.path)
+
+
+def _is_own_file(connection: Connection, path: str) -> bool:
+    """Whether a run's file is this lab's, or has become it when the project was moved or copied."""
+    own_path = str(connection.rules_path)
+    if path == own_path:
+        return True
+    files, _ = connection.in_store(store_files)
+    return any(move.target_of(path) == own_path for move in moves_of(files))
 
 
 def _watch(connection: Connection, run_id: str, seen: RunState) -> None:
@@ -106,7 +166,7 @@ def _watch(connection: Connection, run_id: str, seen: RunState) -> None:
 
     def write() -> None:
         _watch(connection, run_id, feed.state)
-        with suppress(HexdagError, OSError, UnicodeError):  # its card says that it is not written, and a cell says why
+        with suppress(HexdagError, OSError):  # its card says that it is not written, and a cell says why
             _write_due_lines(connection, run_id)
 
     def wake(_: object) -> None:  # on the controller's loop, which must not wait for a file
@@ -120,13 +180,20 @@ def write_lines(connection: Connection, run_id: str) -> None:
     """Write the lines that are due, so that the caller finds them in the file. If that fails, they stay due."""
     try:
         _write_due_lines(connection, run_id)
-    except (OSError, UnicodeError) as error:
-        cause = error.strerror if isinstance(error, OSError) else "it is not in UTF-8"
-        lines = ", ".join(repr(line) for _, line in connection.feed(run_id).state.rulebook.unwritten)
-        text = f"{connection.rules_path} cannot be written ({cause}), so it lacks {lines}"
-        if text not in connection.warnings_given:
-            connection.warnings_given.add(text)
-            warnings.warn(f"{text}; correct that, and run a question's cell or attach the run again", stacklevel=3)
+    except OSError as error:
+        _warn_of_due_lines(connection, run_id, f"{connection.rules_path} cannot be written ({error.strerror})")
+    except Refused as refusal:
+        if refusal.rule != "rules":
+            raise
+        _warn_of_due_lines(connection, run_id, refusal.message)
+
+
+def _warn_of_due_lines(connection: Connection, run_id: str, problem: str) -> None:
+    lines = ", ".join(repr(line) for _, line in connection.feed(run_id).state.rulebook.unwritten)
+    text = f"{problem}, so it lacks {lines}"
+    if text not in connection.warnings_given:
+        connection.warnings_given.add(text)
+        warnings.warn(f"{text}; correct that, and run a question's cell or attach the run again", stacklevel=4)
 
 
 def _write_due_lines(connection: Connection, run_id: str) -> None:
@@ -135,8 +202,10 @@ def _write_due_lines(connection: Connection, run_id: str) -> None:
         return
     with lock:
         state = connection.feed(run_id).state
-        for proposal, line in state.rulebook.unwritten if connection.open and _may_write(connection, state) else ():
-            masked_line = masked_words(line)
+        if not (state.rulebook.unwritten and connection.open and _may_write(connection, state)):
+            return
+        for proposal, line in state.rulebook.unwritten:
+            masked_line = encodable(masked_words(line))
             write_line(path, masked_line)
             send_and_see(
                 connection, run_id, ms.NoteRuleWritten(time.time(), connection.owner.id, proposal, masked_line)

@@ -6,6 +6,7 @@ letters. So such a file is an error.
 
 from __future__ import annotations
 
+import re
 from unicodedata import normalize
 
 from .errors import SchemaError
@@ -38,14 +39,30 @@ def decode_text(data: bytes, encoding: str | None = None, *, fix: str = "save th
     except LookupError:
         raise SchemaError(f"there is no encoding {encoding!r}; common ones are utf-8 and cp1252") from None
     except UnicodeDecodeError as error:
-        line = error.object.count(b"\n", 0, error.start) + 1
+        before = error.object[: error.start].decode(error.encoding, "replace")
+        line = line_number(before, len(before))
         byte = error.object[error.start]
         name = encoding or error.encoding.upper()
         raise SchemaError(f"line {line}: byte 0x{byte:02x} is not {name}; {fix}") from error
     if "\0" in text:
         cause = "it has NUL characters, like a file in UTF-32, or in UTF-16 without a byte-order mark"
-        raise SchemaError(f"{cause}; remove them, or {fix}")
+        raise SchemaError(f"line {line_number(text, text.index('\0'))}: {cause}; remove them, or {fix}")
     return text.lstrip(_MARK)
+
+
+def encode_like(text: str, original: bytes) -> bytes:
+    """Return a text in the encoding of a file that `decode_text` reads, and with its byte-order mark."""
+    import webencodings
+
+    old_text, encoding = webencodings.decode(original, "utf-8")
+    mark = original.removesuffix(webencodings.encode(old_text.lstrip(_MARK), encoding))
+    data: bytes = webencodings.encode(text, encoding)
+    return mark + data
+
+
+def line_number(text: str, position: int) -> int:
+    """Return the number of the line at a position, whichever line ends a text has."""
+    return len(re.findall(r"\r\n?|\n", text[:position])) + 1
 
 
 def lenient_text(data: bytes) -> str:

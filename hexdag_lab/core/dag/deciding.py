@@ -14,6 +14,7 @@ from hexdag_lab.core.base.frozen import FrozenDict
 from .answer import CodeAnswer, text_digest
 from .assumptions import MAX_UNDECIDED, WrittenAssumption, assumptions_in, with_options
 from .code.proposed_text.answer_function import python_names
+from .rules import plain_question
 
 
 class KnownAssumption(NamedTuple):
@@ -83,8 +84,23 @@ def _shared(
     source: str, node: str, known: Iterable[KnownAssumption]
 ) -> list[tuple[WrittenAssumption, KnownAssumption]]:
     written = assumptions_in(source, node)
-    return [
-        (written[each.name], each)
-        for each in known
-        if each.name in written and written[each.name].question == each.question
-    ]
+    return [(written[name], each) for name, each in known_by_name(written, known).items()]
+
+
+def known_by_name(
+    written: Mapping[str, WrittenAssumption], known: Iterable[KnownAssumption]
+) -> dict[str, KnownAssumption]:
+    """Return what a run knows of some written assumptions. A decided line may spell its question in another way."""
+    matches: dict[str, KnownAssumption] = {}
+    for each in known:
+        if each.name not in written or plain_question(each.question) != plain_question(written[each.name].question):
+            continue
+        is_exact = each.question == written[each.name].question
+        other = matches.get(each.name)
+        if each.decided is None:
+            is_better = is_exact and other is None
+        else:
+            is_better = is_exact or other is None or other.decided is None
+        if is_better:
+            matches[each.name] = each
+    return matches

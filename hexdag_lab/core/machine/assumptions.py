@@ -9,14 +9,12 @@ from collections import defaultdict
 from collections.abc import Iterable
 
 from hexdag_lab.core.dag.deciding import KnownAssumption, assumptions_of
-from hexdag_lab.core.dag.rules import decided_lines
+from hexdag_lab.core.dag.rules import AssumptionKey, decided_lines
 from hexdag_lab.core.dag.tasks import question_digest
 
 from .proposals.answer_reviews import answer_in
 from .rules import rules_of_task, writes_rules
 from .state import RunState
-
-AssumptionKey = tuple[str, str]  #: an assumption's name and question
 
 
 def known_assumptions(state: RunState, node: str) -> tuple[KnownAssumption, ...]:
@@ -33,8 +31,8 @@ def known_to_task(state: RunState, node: str) -> tuple[KnownAssumption, ...]:
 def _known(
     state: RunState, node: str, version: int, rules: str, open_answers: Iterable[str] = ()
 ) -> tuple[KnownAssumption, ...]:
-    lines = decided_lines(rules)
     known = _in_version(state, version, rules)
+    lines = decided_lines(rules, known)
     for key in lines.keys() - known.keys():
         known[key] = KnownAssumption(*key, options=(lines[key],), decided=lines[key])
     if not writes_rules(state):  # no line keeps a decision whose last answer is gone
@@ -69,7 +67,7 @@ def _in_version(state: RunState, version: int, rules: str) -> dict[AssumptionKey
         for name, written in assumptions_of(spec.answer, node).items():
             decided = spec.answer.decided.get(name)
             holders[name, written.question][node] = KnownAssumption(name, written.question, written.options, decided)
-    lines = decided_lines(rules)
+    lines = decided_lines(rules, holders)
     return {key: _merged(state, version, by_node, lines.get(key)) for key, by_node in holders.items()}
 
 

@@ -18,7 +18,7 @@ from hexdag_lab.core.base.wording import listed
 from hexdag_lab.core.dag.answer import CodeAnswer
 from hexdag_lab.core.dag.assumptions import WrittenAssumption
 from hexdag_lab.core.dag.changeset import Changeset, Handling, NodeChange
-from hexdag_lab.core.dag.deciding import KnownAssumption, answer_with, assumptions_of, following
+from hexdag_lab.core.dag.deciding import KnownAssumption, answer_with, assumptions_of, following, known_by_name
 from hexdag_lab.core.dag.intent import OptionChoice
 from hexdag_lab.core.proposals.proposal import Proposal
 
@@ -181,11 +181,7 @@ def with_decisions(state: RunState, proposal: Proposal, change: Changeset) -> Ch
 
 def _caught_up(answer: CodeAnswer, node: str, known: Iterable[KnownAssumption]) -> CodeAnswer:
     """Return an earlier answer with the decisions that it has missed. It keeps its own options."""
-    written = assumptions_of(answer, node)
-    missed = {
-        each.name: each.decided
-        for each in known
-        if each.decided is not None and each.name in written and written[each.name].question == each.question
-    }
+    shared = known_by_name(assumptions_of(answer, node), known)
+    missed = {name: each.decided for name, each in shared.items() if each.decided is not None}
     options = {name: option for name, option in missed.items() if name not in answer.own}
     return replace(answer_with(answer, node, options), decided=answer.decided.updated(missed))

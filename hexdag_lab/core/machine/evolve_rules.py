@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Any
 
 from hexdag_lab.core.base.frozen import FrozenDict
-from hexdag_lab.core.dag.rules import with_line
+from hexdag_lab.core.dag.rules import with_plain_line
 from hexdag_lab.core.runs.inputs import readers
 from hexdag_lab.core.runs.reuse import Reuse
 from hexdag_lab.core.runs.run import NodeRecord, NodeState
@@ -37,7 +37,8 @@ def _file_read(state: RunState, event: ev.RulesFileRead) -> RunState:
 def _rule_written(state: RunState, event: ev.RuleWritten) -> RunState:
     """Only this line joins the text. What people have edited meanwhile has to differ from it at the next reading."""
     unwritten = tuple(pair for pair in state.rulebook.unwritten if pair[0] != event.source)
-    return _with_rulebook(state, text=with_line(state.rulebook.text, event.line), unwritten=unwritten)
+    text = with_plain_line(state.rulebook.text, event.line)
+    return _with_rulebook(state, text=text, unwritten=unwritten)
 
 
 # -- checks

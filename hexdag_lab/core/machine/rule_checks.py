@@ -7,7 +7,9 @@ or gives none, the node gets its record back. Any other answer is proposed, and 
 from __future__ import annotations
 
 from hexdag_lab.core.base.errors import NotAllowed
+from hexdag_lab.core.dag.rules import with_line
 from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.core.runs.computation import RulesFile
 from hexdag_lab.core.runs.failure import Failure
 from hexdag_lab.core.runs.run import SETTLED, NodeState
 
@@ -39,7 +41,10 @@ def note_written(step: Step, message: ms.NoteRuleWritten) -> None:
     if (refusal := _refusal(step.state, message.by)) is not None:
         return step.reply(refusal)
     if message.proposal in dict(step.state.rulebook.unwritten) and not step.state.finished:
+        text = with_line(step.state.rulebook.text, message.line)
         step.emit(ev.RuleWritten, source=message.proposal, line=message.line, by=message.by)
+        if step.state.rulebook.text != text:  # the line that it replaces has another form, or one is in a comment
+            step.emit(ev.RulesFileRead, file=RulesFile(text, step.state.rulebook.path), by=message.by)
     return step.reply(step.state.seq)
 
 

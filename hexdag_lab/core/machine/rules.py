@@ -9,7 +9,15 @@ from __future__ import annotations
 from hexdag_lab.core.base.secrets import masked_text
 from hexdag_lab.core.dag import deciding
 from hexdag_lab.core.dag.answer import CodeAnswer
-from hexdag_lab.core.dag.rules import changed_lines, decided_line, decided_lines, note_line, prose_of, squeezed
+from hexdag_lab.core.dag.rules import (
+    changed_lines,
+    decided_line,
+    decided_lines,
+    lines_that_decide,
+    note_line,
+    prose_of,
+    squeezed,
+)
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.runs.computation import TaskRules
 
@@ -68,10 +76,10 @@ def is_unwritten(state: RunState, proposal: Proposal) -> bool:
 
 def disagreements(state: RunState, name: str) -> dict[str, str]:
     """Return the file's option for each assumption that has another one in a node's answer."""
-    lines = decided_lines(state.rulebook.text)
-    if not lines:
+    if not lines_that_decide(state.rulebook.text):
         return {}
     assumptions = deciding.assumptions_of(state.dag.nodes[name].answer, name).values()
+    lines = decided_lines(state.rulebook.text, [(each.name, each.question) for each in assumptions])
     options = ((each, lines.get((each.name, each.question), each.option)) for each in assumptions)
     return {each.name: option for each, option in options if option != each.option}
 
@@ -104,8 +112,7 @@ def _lines_it_cannot_follow(name: str, answer: CodeAnswer, text: str) -> list[st
     """Return the decided lines whose assumption or option an answer lacks, unless its agent has already seen that."""
     assumptions = deciding.assumptions_of(answer, name).values()
     offers = {(each.name, each.question, option) for each in assumptions for option in each.options}
-    seen = {key for key, option in decided_lines(answer.rules).items() if (*key, option) not in offers}
-    lines = decided_lines(text).items()
-    return [
-        f"+ {decided_line(*key, option)}" for key, option in lines if key not in seen and (*key, option) not in offers
-    ]
+    lines = decided_lines(text, [(each.name, each.question) for each in assumptions])
+    seen = {key for key, option in decided_lines(answer.rules, lines).items() if (*key, option) not in offers}
+    unseen = ((*key, option) for key, option in lines.items() if key not in seen)
+    return [f"+ {decided_line(*line)}" for line in unseen if line not in offers]
