@@ -375,17 +375,21 @@ class InlinePool:
 
 
 class _Threads:
-    """Threads that process a priority queue. Unlike those of an executor, they do not delay the end of the process."""
+    """Threads that process a priority queue. Unlike those of an executor, they do not delay the end of the process.
+
+    The thread that was busy last gets the next piece of work. glibc keeps freed memory for each thread, so if they took
+    turns, each would hold on to the buffers with which it has read a large input."""
 
     def __init__(self, name: str, count: int) -> None:
         self._name, self._count = name, count
         self._numbers = count_up()
-        self._work: list[tuple[Priority, int, Callable[[], None]]] = []  # a heap; `heapq` is atomic under the GIL
+        self._work: list[tuple[Priority, int, Callable[[], None]]] = []  # a heap
         self._left = set[int]()  # numbers of the unfinished pieces of work
-        self._there = queue.SimpleQueue[bool]()  # True for each new piece of work; False: end
+        self._idle: list[queue.SimpleQueue[bool]] = []  # each wakes a thread, or with False ends it; the latest is last
+        self._lock = threading.Lock()
         self._ended = False
         self._started = count_up()
-        self._replaced = set[threading.Thread]()  # they end after their piece of work
+        self._replaced = set[threading.Thread]()  # after their piece of work, there is a thread too many
 
     def begin(self) -> None:
         """Start the threads."""
@@ -405,8 +409,10 @@ class _Threads:
         """Queue a piece of work. The lowest priority starts first; among equals, the oldest."""
         number = next(self._numbers)
         self._left.add(number)
-        heappush(self._work, (priority, number, work))
-        self._there.put(True)
+        with self._lock:
+            heappush(self._work, (priority, number, work))
+            if self._idle:
+                self._idle.pop().put(True)
 
     @property
     def left(self) -> int:
@@ -415,13 +421,35 @@ class _Threads:
 
     def end(self) -> None:
         """Start no more work; running work continues."""
-        self._ended = True
-        self._there.put(False)
+        with self._lock:
+            self._ended = True
+            while self._idle:
+                self._idle.pop().put(False)
+
+    def _take(self) -> tuple[Priority, int, Callable[[], None]] | None:
+        """Wait for the next piece of work; None if this thread is to end."""
+        alarm = queue.SimpleQueue[bool]()
+        while True:
+            with self._lock:
+                if self._ended:
+                    return None
+                if self._work:
+                    return heappop(self._work)
+                self._idle.append(alarm)
+            if not alarm.get():
+                return None
+
+    def _end_idle_thread(self) -> bool:
+        """End the thread that has been idle for longest. Return whether there was one."""
+        with self._lock:
+            if not self._idle:
+                return False
+            self._idle.pop(0).put(False)
+            return True
 
     def _main(self) -> None:
         """The loop of one thread: runs queued work by priority, until the pool ends or the thread is replaced."""
-        while self._there.get() and not self._ended:
-            _, number, work = heappop(self._work)
+        for _, number, work in iter(self._take, None):
             try:
                 work()
             except BaseException:
@@ -429,8 +457,8 @@ class _Threads:
             self._left.discard(number)
             if threading.current_thread() in self._replaced:
                 self._replaced.remove(threading.current_thread())
-                return
-        self._there.put(False)  # ends the next thread
+                if not self._end_idle_thread():
+                    return
 
 
 def _nowhere(sha256: str) -> bytes:
