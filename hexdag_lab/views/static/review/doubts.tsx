@@ -83,7 +83,9 @@ export function DoubtCard({ all, acts }: { all: [Doubt, ...Doubt[]]; acts: Acts 
         {total > 1 && "For each: "}
         {first.doubt}
       </p>
-      {first.covers_all && <p class="dim">Your answer also covers later calls of {nodes.join(", ")} with this cause.</p>}
+      {first.covers_all && (
+        <p class="dim">Your answer also covers later calls of {nodes.join(", ")} with this cause.</p>
+      )}
       <Notes texts={first.notes} tone="warn" />
       {[...new Set(rows.map(({ tool }) => tool))].map((tool) => {
         const ofTool = rows.filter((row) => row.tool === tool);
