@@ -238,7 +238,7 @@ def test_an_error_that_a_result_flags_is_in_doubt_only_after_a_write_without_a_c
     @hx.tool
     def send(url):
         httpx.post(f"{url}/refunds", json={}, verify=False)
-        return {"isError": True, "content": []}
+        return {"tool_use_id": "1", "is_error": True, "content": []}  # not the flag of MCP, which is always in doubt
 
     @hx.node
     def work(url):
