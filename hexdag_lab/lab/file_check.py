@@ -18,24 +18,25 @@ from hexdag_lab.core.runs.files import FileMarks, Files, LabLocation
 from hexdag_lab.core.runs.pinned import changed_variable
 from hexdag_lab.core.runs.run import NodeRecord, NodeState
 from hexdag_lab.runtime.publish.feed import Feed, with_marks
-from hexdag_lab.worker.files.stamps import Disk, working_directory
+from hexdag_lab.worker.files.stamps import Disk, has_many_files, working_directory
 
 from . import source_check
 from .connection.connection import Connection
 
 
-def check_files(connection: Connection, run_id: str) -> None:
+def check_files(connection: Connection, run_id: str, *, is_quick: bool = False) -> None:
     """Mark the results of a run whose files have changed, and unmark those whose files are as they were.
 
-    When this returns, the run's state has the marks, unless the run is finished or has no leader."""
-    checked_state(connection, run_id)
+    When this returns, the run's state has the marks, unless the run is finished or has no leader.
+    `is_quick` leaves out the results of many files. Those are compared when they are read or shown."""
+    checked_state(connection, run_id, is_quick=is_quick)
 
 
-def checked_state(connection: Connection, run_id: str) -> RunState:
+def checked_state(connection: Connection, run_id: str, *, is_quick: bool = False) -> RunState:
     """Do `check_files`, and return the run's state with the marks, also where they cannot be journaled."""
     feed = connection.feed(run_id)
     state = feed.state
-    marks = list(compare_files(feed, connection.site))
+    marks = list(compare_files(feed, connection.site, is_quick=is_quick))
     if state.version == 1 and source_check.plan_of(state) is not None:  # a pull compares by itself
         rec = state.nodes[CELLS]
         why = source_check.changed_sources(state, connection.site)
@@ -50,7 +51,7 @@ def checked_state(connection: Connection, run_id: str) -> RunState:
     return with_marks(connection.feed(run_id).state, message.marks)
 
 
-def compare_files(feed: Feed, site: LabLocation, node: str | None = None) -> FileMarks:
+def compare_files(feed: Feed, site: LabLocation, node: str | None = None, *, is_quick: bool = False) -> FileMarks:
     """Return the marks that a run's state lacks, and show them on its screens. This needs neither leader nor store.
 
     With `node`, only its files and those of the nodes above it are compared."""
@@ -63,6 +64,9 @@ def compare_files(feed: Feed, site: LabLocation, node: str | None = None) -> Fil
         marks = [mark for mark in feed.file_marks if mark[0] not in names]
     for name, rec in records.items():
         assert rec.files is not None
+        if is_quick and has_many_files(rec.files):
+            marks += [mark for mark in feed.file_marks if mark[:3] == (name, rec.fence, rec.version)]
+            continue
         why = _change_here(rec.files, disk) if _is_followed_here(state) else disk.change(rec.files)
         if why == "" and rec.files.variables:
             why = _changed_variable(state, rec.files)

@@ -80,5 +80,8 @@ class Verification:
             self._tries_left = 0
             return f"Nothing has run: {refusal}. {VOTE_NOW}"
         self.checks.append(check.trial)
+        if check.has_other_files:
+            self._tries_left = 0
+            return f"Nothing has run: {check.error}; judge the code. {VOTE_NOW}"
         text = framed_whole(check.output, TRY_TOOL) if check.output else NO_OUTPUT
         return text if self._tries_left else f"{text}\n{VOTE_NOW}"

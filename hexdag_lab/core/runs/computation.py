@@ -91,6 +91,7 @@ class Computation(NamedTuple):
     has_server: bool = False  #: one of its inputs is a database on a server, whose changes nobody sees
     #: those that the run had when the task began, with their decisions
     assumptions: tuple[deciding.KnownAssumption, ...] = ()
+    result_files: Files | None = None  #: in a voter's check: the files that the proposed result was made of
 
 
 class AnswerAbove(NamedTuple):

@@ -22,12 +22,16 @@ class Stamp:
         digest: Identifies the content. Empty if the file was absent.
         stat: Identifies sizes, times and inodes. While it stays the same, the content is not read again.
         kind: A `StampKind`.
+        file_count: How many files a folder or pattern covers. 0 for a single file, and before release 0.13.
+        withheld: Identifies the names of the files that a given folder withholds. None before release 0.13.
     """
 
     path: str
     digest: str = ""
     stat: str = ""
     kind: str = "file"
+    file_count: int = 0
+    withheld: str | None = None
 
 
 @record
@@ -55,6 +59,11 @@ class Files:
         """The paths of the files and folders, and the glob patterns, sorted."""
         return tuple(dict.fromkeys(stamp.path for stamp in self.stamps))
 
+    def agrees_with(self, other: Files | None) -> bool:
+        """Whether all that both attempts have read was the same."""
+        digests = {(stamp.path, stamp.kind): stamp.digest for stamp in (other.stamps if other else ())}
+        return all(digests.get((stamp.path, stamp.kind), stamp.digest) == stamp.digest for stamp in self.stamps)
+
 
 NO_FILES = Files()
 FileMarks = tuple[tuple[str, int, int, str], ...]
@@ -68,8 +77,10 @@ class LabLocation(NamedTuple):
         host: The name of its machine.
         home: The folder of its store; empty unless that is a file.
         own: The lab's own files and folders, which no result depends on.
+        folder: In a task, the working directory of the run's owner. A relative path among its inputs begins there.
     """
 
     host: str = ""
     home: str = ""
     own: tuple[str, ...] = ()
+    folder: str = ""

@@ -320,7 +320,7 @@ class LiveGraph(FollowingRun):
         hide_results(self._connection, self.run_id, specs)
         self.on_cell(made)
         if not self._wanted:  # no node will run, so there is no reason to wait for further cells
-            self.update()
+            self.update(is_quick=True)
         else:
             self._update_when_idle(IDLE)
 
@@ -464,8 +464,8 @@ class LiveGraph(FollowingRun):
 
     # -- updating
 
-    def update(self) -> None:
-        """Propose the difference between the notebook and the run."""
+    def update(self, *, is_quick: bool = False) -> None:
+        """Propose the difference between the notebook and the run. For `is_quick`, see `file_check.check_files`."""
         me = threading.get_ident()
         if self._updating == me:
             return
@@ -478,7 +478,7 @@ class LiveGraph(FollowingRun):
                     self.stop()
                     self.sync = GraphSync(f"the notebook {other} follows run {self.run_id} now")
                 else:
-                    self.sync = self._sync_dry_run() if self.is_dry_run else self._synced()
+                    self.sync = self._sync_dry_run() if self.is_dry_run else self._synced(is_quick=is_quick)
             except (HexdagError, OSError) as error:
                 self.sync = GraphSync(f"the graph is unchanged: {error}", self.sync.behind)
             finally:
@@ -499,10 +499,10 @@ class LiveGraph(FollowingRun):
             self._wanted |= late
             unfinished -= late
 
-    def _synced(self) -> GraphSync:
+    def _synced(self, *, is_quick: bool = False) -> GraphSync:
         """Propose the change that makes the run's graph match the cells, and report what still differs."""
         self._scan()
-        file_check.check_files(self._connection, self.run_id)
+        file_check.check_files(self._connection, self.run_id, is_quick=is_quick)
         self._connection.names.share(self.run_id, {"__main__": self.shell.user_ns})
         state = self.feed.state
         if self._asked is not None and state.proposals[self._asked[0]].terminal:

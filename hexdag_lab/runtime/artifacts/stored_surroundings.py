@@ -218,6 +218,11 @@ class RunSurroundings:
         """Return the working directory of a run on this machine; empty if it has none."""
         return self._directories.get(run, "")
 
+    def owners_folder(self, run: str) -> str:
+        """Return the working directory of the program that holds a run, on whichever machine that is."""
+        latest = self._latest.get(run)
+        return working_directory() if latest is None else latest.directory
+
     def environment(self, run: str) -> Mapping[str, str]:
         """Return the environment variables of the program that has shared its surroundings with a run."""
         latest = self._latest.get(run)

@@ -227,7 +227,8 @@ class EffectHandlers:
         try:
             await self._surroundings.update(run)
             # The project's folder may have moved since the code was stored. `site` tells workers where the lab is.
-            placed_tasks = [self._surroundings.with_moved_code(task)._replace(site=self._site) for task in open_tasks]
+            site = self._site._replace(folder=self._surroundings.owners_folder(run))
+            placed_tasks = [self._surroundings.with_moved_code(task)._replace(site=site) for task in open_tasks]
             prepared_tasks = [await self._prepare_or_fail(run, task, state) for task in placed_tasks]
             open_tasks = [task for task in prepared_tasks if task is not None]  # None: already reported as failed
             # A queue's task runs with the surroundings that were stored with its version.

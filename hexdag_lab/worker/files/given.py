@@ -119,8 +119,9 @@ def _add_link(contents: Contents, link: os.DirEntry[str], real_top: str, own: Se
         return
     way = [target, *target.parents][: len(target.relative_to(real_top).parts)]
     is_closed = any(_is_closed(str(step.parent), step.name, own) for step in way)
-    # The files of a linked folder are listed under their own names.
-    if not is_closed and link.is_file() and not _has_secret(str(target), link.stat()):
+    if is_closed or (link.is_file() and _has_secret(str(target), link.stat())):
+        contents.withheld[link.path] = "is a link to what no agent may read"
+    elif link.is_file():  # the files of a linked folder are listed under their own names
         contents.files.append((link.path, link.stat()))
 
 

@@ -19,7 +19,7 @@ from functools import cache, lru_cache, partial
 from hashlib import sha256
 from itertools import count, islice
 from stat import S_ISREG
-from typing import TYPE_CHECKING, BinaryIO
+from typing import BinaryIO
 
 from hexdag_lab.core.base.field_types import encodable
 from hexdag_lab.core.base.wording import and_more
@@ -27,15 +27,15 @@ from hexdag_lab.core.dag.code.own_code import PACKAGE_FOLDERS
 from hexdag_lab.core.runs.files import PATTERNS, Files, LabLocation, Stamp, StampKind
 
 from .databases import LOGS, SUFFIXES, is_companion, may_be_locked
-
-if TYPE_CHECKING:
-    from .given import Contents
+lazy from .given import Contents, contents_of  # most runs give no path to an agent
 
 MOST_BYTES = 2**30  #: that are hashed for one attempt; further files are compared by size and time
 MOST_STAMPS = 1500  #: of one result, so that its event fits into every store; also the most files hashed in a tree
 MOST_IN_TREE = 250_000  #: files of one folder that are compared
+MAX_QUICK_FILES = 200  #: that are compared in a few milliseconds
 UNSTEADY = "unsteady"  #: the digest of a file that changed while it was read; it equals no other
 BY_TIME = "t"  #: the first letter of a digest of sizes and times
+_SINGLE = ("file", "database")  #: the kinds of stamps that cover one file
 _BLOCK = 2**20
 _TICK = 20_000_000  #: nanoseconds within which a second write may leave a file's times as they are
 
@@ -75,8 +75,21 @@ def _with_logs(contents: Contents) -> FolderMembers:
 
 
 def signature_of_all(listings: Iterable[Contents]) -> str:
-    """Text that changes whenever a file that some given paths open is added, written or removed."""
-    return _stat([member for contents in listings for member in _with_logs(contents)])
+    """Text that changes whenever a file below some given paths is added or removed, or an open one is written."""
+    members: FolderMembers = []
+    for contents in listings:
+        members += _with_logs(contents)
+        members += dict.fromkeys(contents.withheld).items()
+    return _stat(members)
+
+
+def has_many_files(files: Files) -> bool:
+    """Whether it takes a noticeable time to compare some files with the disk."""
+    # An older stamp has no count, but that of a large folder is made of times.
+    is_large = any(
+        not stamp.file_count and stamp.digest.startswith(BY_TIME) for stamp in files.stamps if stamp.kind not in _SINGLE
+    )
+    return is_large or sum(stamp.file_count or 1 for stamp in files.stamps) > MAX_QUICK_FILES
 
 
 def is_below(path: str, folder: str) -> bool:
@@ -93,12 +106,13 @@ class Disk:
 
     def stamp(self, path: str, kind: StampKind, *, name: str) -> Stamp:
         """The stamp of an absolute path as it is now, under another `name`."""
-        members = self.members(path, kind)
+        members, withheld = self._look_up(path, kind)
         size = sum(_bytes_to_read(found) for _, found in members if found)
         by_time = size > self._bytes_left or len(members) > MOST_STAMPS
         self._bytes_left -= 0 if by_time else size
         settled = all(_is_settled(found) for _, found in members if found)
-        return Stamp(name, _digest(path, kind, members, by_time), _stat(members) if settled else "", kind)
+        digest, stat = _digest(path, kind, members, by_time), _stat(members) if settled else ""
+        return Stamp(name, digest, stat, kind, 0 if kind in _SINGLE else len(members), withheld)
 
     def change(self, files: Files) -> str | None:
         """How files have changed, as in "data/a.csv changed". Empty if they have not; None if they cannot be seen."""
@@ -128,12 +142,18 @@ class Disk:
         if kind == "matches":
             return [(match, None) for match in self.matches(path)]
         if kind == "given":
-            from .given import contents_of  # most runs give no path to an agent
-
-            return _with_logs(contents_of(path, self._site.own))
+            return self._look_up(path, kind)[0]
         below = dict.fromkeys(islice(self.files_of(path, kind), MOST_IN_TREE))
         logs = [log for file in below if file.endswith(SUFFIXES) for log in _logs_of(file)]
         return [(file, stat) for file in below if (stat := status(file)) and S_ISREG(stat.st_mode)] + logs
+
+    def _look_up(self, path: str, kind: str) -> tuple[FolderMembers, str | None]:
+        """The `members` of a stamp, and its `withheld`. Code sees the names of withheld files, and may fail on them."""
+        if kind != "given":
+            return self.members(path, kind), None
+        contents = contents_of(path, self._site.own)
+        names = "\0".join(file.removeprefix(path) for file in contents.withheld)
+        return _with_logs(contents), names and _short(names)
 
     def files_of(self, path: str, kind: str) -> Iterator[str]:
         """The files of a "tree" or of "trees"."""
@@ -175,7 +195,9 @@ class Disk:
     def _change(self, stamp: Stamp, files: Files, folder: str) -> str:
         """Says how a stamped file or folder has changed since it was read; empty if it has not."""
         path = self.moved(stamp.path, files) if os.path.isabs(stamp.path) else _located(stamp, folder)
-        members = self.members(path, stamp.kind)
+        members, withheld = self._look_up(path, stamp.kind)
+        if stamp.withheld not in (None, withheld):
+            return f"{stamp.path} changed"
         if stamp.stat and _stat(members) == stamp.stat:
             return ""
         if stamp.digest == UNSTEADY:

@@ -6,8 +6,10 @@ from typing import Any
 
 from hexdag_lab.core.base.field_types import encodable
 from hexdag_lab.core.base.secrets import masked_text
+from hexdag_lab.core.runs.files import Files, LabLocation
 from hexdag_lab.serialization import stored
 from hexdag_lab.worker.context import context
+from hexdag_lab.worker.files.stamps import Disk, working_directory
 from hexdag_lab.worker.services import current_services
 
 from .answer_inputs import inputs_for_code
@@ -25,9 +27,13 @@ def run_check(inputs: dict[str, Any]) -> dict[str, Any]:
     check, computation = ctx.task.check, ctx.task.computation
     assert check is not None
     assert computation is not None
+    if change := _change_of(computation.result_files, ctx.task.site):
+        return _without_outcome(change)
     code_inputs = inputs_for_code(ctx, inputs)
     variables = {**code_inputs.values, check.variable: stored.read(check.result, services.fetch)}
     outcome = Scratch(ctx.task, services, variables, code_inputs.sources).run_cell(check.code)
+    if change := _change_of(computation.result_files, ctx.task.site):
+        return _without_outcome(change)
     printed = f"{outcome.printed}{NO_PLOTS}" if outcome.plots else outcome.printed
     return {
         "printed": _excerpt(printed, MAX_PRINTED),
@@ -35,6 +41,18 @@ def run_check(inputs: dict[str, Any]) -> dict[str, Any]:
         "seconds": outcome.seconds,
         "is_sandboxed": computation.sandbox is not None,
     }
+
+
+def _change_of(files: Files | None, site: LabLocation | None) -> str | None:
+    """Return how the files of the proposed result have changed. On other data, a check would find fault with it."""
+    if files is None or site is None:
+        return None
+    return Disk(site).change_for_reuse(files, working_directory())
+
+
+def _without_outcome(change: str) -> dict[str, Any]:
+    reason = f"the result is from earlier data than the code would read, since {change}"
+    return {"error": _excerpt(reason, MAX_ERROR), "has_other_files": True}
 
 
 def _excerpt(text: str, most: int) -> str:

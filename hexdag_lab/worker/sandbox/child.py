@@ -310,7 +310,10 @@ class _Reply:
             case ms.Succeeded():
                 self._report |= {"end": "succeeded", "seconds": message.seconds, "used_dry_run": message.used_dry_run}
                 if message.files is not None:
-                    self._report["stamps"] = [astuple(stamp) for stamp in message.files.stamps]
+                    self._report["stamps"] = [
+                        (stamp.path, stamp.digest, stamp.stat, stamp.kind, stamp.file_count)
+                        for stamp in message.files.stamps
+                    ]
                 self._preview, self._output = message.preview, message.output
             case ms.Skipped():
                 self._report = {"end": "skipped", "seconds": message.seconds, "message": message.why}

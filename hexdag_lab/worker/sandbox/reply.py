@@ -53,7 +53,7 @@ class ChildReport(Checked):
     trace: SafeText = ""
     types: tuple[str, ...] = ()
     notes: tuple[SafeText, ...] = ()
-    stamps: tuple[tuple[SafeText, SafeText, SafeText, StampKind], ...] | None = None
+    stamps: tuple[tuple[SafeText, SafeText, SafeText, StampKind, int], ...] | None = None
     first_fold: tuple[StopCause, _Figure | None, _Figure] | None = None
     used_dry_run: bool = False
 

@@ -115,7 +115,7 @@ class Scratch:
         with off_the_loop():
             self._check_worker()
             self._attempt_for(run_cell, {}, {}, GivenFiles({}, None)).warm_up()
-            check_sources(sources, task.site, services.worker)
+            check_sources(sources, task.site, services)
 
     def run_cell(self, source: str) -> CodeOutcome:
         """Run a text like a notebook's cell, with the inputs, `pd`, `np` and `plt` as its variables."""

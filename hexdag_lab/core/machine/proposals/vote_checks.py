@@ -27,6 +27,7 @@ class VoteCheck(NamedTuple):
     seconds: float = 0.0
     is_running: bool = False
     is_sandboxed: bool = True
+    has_other_files: bool = False  #: the answer's files have changed, so this has no outcome; `error` says how
 
     @property
     def has_worked(self) -> bool:

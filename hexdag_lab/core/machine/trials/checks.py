@@ -24,8 +24,8 @@ from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.core.runs.attempt import CheckTask, Task
 from hexdag_lab.core.runs.computation import RUNS_CHECK
-from hexdag_lab.core.runs.run import NodeState
-from hexdag_lab.core.runs.value import ValueRef
+from hexdag_lab.core.runs.files import Files
+from hexdag_lab.core.runs.run import NodeState, Tried
 from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.core.votes.ballot import Choice
 
@@ -51,9 +51,9 @@ def start_check(step: Step, message: ms.TryOut) -> None:
     if refusal := _refusal(state, message, plan.check) or signatures.why_invalid(state, message, step.at):
         return step.reply(refusal)
     proposal = state.proposals[plan.check.proposal]
-    node, result = proposal.answered_node, _proposed_result(state, proposal)
+    node, proposed = proposal.answered_node, _proposed_try(state, proposal)
     then = trials.state_if_applied(state, proposal.id, WHOLE_PROPOSAL)
-    if result is None or then is None or not _has_same_inputs(then, proposal):
+    if proposed is None or proposed.result is None or then is None or not _has_same_inputs(then, proposal):
         text = f"the inputs of {node} are no longer those of its answer"
         return step.reply(Refused(text, rule="nothing-to-try", fix="judge the code"))
     if (lacking := trials.lacking_budget(state, then, (node,), plan)) is not None:
@@ -72,8 +72,8 @@ def start_check(step: Step, message: ms.TryOut) -> None:
     )
     tried = step.state.trials[id_].nodes[node]
     trials.note_tried(step, id_, node, replace(tried, state=NodeState.RUNNING, is_check=True))
-    check = CheckTask(plan.check.code, result, result_variable(answer_in(proposal)))
-    task = _task_for(task_of(then, node), check, state.seats[message.by], plan.check.seconds)
+    check = CheckTask(plan.check.code, proposed.result, result_variable(answer_in(proposal)))
+    task = _task_for(task_of(then, node), check, state.seats[message.by], plan.check.seconds, proposed.files)
     step.act(ef.Submit((task._replace(fence=tried.fence, version=state.version, sees=state.version),)))
     return step.reply(True)
 
@@ -102,9 +102,9 @@ def awaits_vote(state: RunState, proposal: Proposal, voter: str) -> bool:
     return is_open and voter in state.seats and voter not in proposal.cast()
 
 
-def _proposed_result(state: RunState, proposal: Proposal) -> ValueRef | None:
+def _proposed_try(state: RunState, proposal: Proposal) -> Tried | None:
     trial = state.trials.get(proposal.id)
-    return None if trial is None else trial.nodes[proposal.answered_node].result
+    return None if trial is None else trial.nodes[proposal.answered_node]
 
 
 def _has_same_inputs(then: RunState, proposal: Proposal) -> bool:
@@ -113,7 +113,15 @@ def _has_same_inputs(then: RunState, proposal: Proposal) -> bool:
     return trials.is_ready(then, node) and answer_in(proposal).has_inputs(input_marks(then, node))
 
 
-def _task_for(task: Task, check: CheckTask, voter: Seat, seconds: float) -> Task:
+def _has_same_files(state: RunState, proposal: Proposal) -> bool:
+    """Whether the files of an approved answer are still those that its voters could read."""
+    record, proposed = state.nodes[proposal.answered_node], _proposed_try(state, proposal)
+    if record.files is None or not record.files.stamps:
+        return True
+    return not record.changed_file and record.files.agrees_with(proposed.files if proposed else None)
+
+
+def _task_for(task: Task, check: CheckTask, voter: Seat, seconds: float, files: Files | None) -> Task:
     """Return the attempt of an answered node as that of a check, with nothing of its agent's."""
     assert task.computation is not None
     seconds = min(seconds, task.computation.seconds)
@@ -121,7 +129,7 @@ def _task_for(task: Task, check: CheckTask, voter: Seat, seconds: float) -> Task
     return task._replace(
         check=check,
         runs=RUNS_CHECK,
-        computation=computation,
+        computation=computation._replace(result_files=files),
         proposer=voter.id,
         saved=None,
         bookmark=None,
@@ -150,7 +158,7 @@ def checkers_of(state: RunState, node: str) -> tuple[str, ...]:
     proposal = approved_answer(state, node)
     if proposal is None or state.nodes[node].result is None or why_words_are_stale(state, node):
         return ()
-    if result_digest(state, node) != answer_in(proposal).result_digest:
+    if result_digest(state, node) != answer_in(proposal).result_digest or not _has_same_files(state, proposal):
         return ()
     approvals = (ballot for ballot in proposal.ballots if ballot.choice is Choice.APPROVE)
     return tuple(ballot.voter for ballot in approvals if has_checked(state, proposal, ballot))

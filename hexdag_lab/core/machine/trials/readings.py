@@ -22,7 +22,6 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.volatile import is_volatile
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.runs.failure import OPTION_FAILED
-from hexdag_lab.core.runs.files import Files
 from hexdag_lab.core.runs.run import NodeRecord, NodeState, Trial, Tried, is_set_by_hand
 
 from .record import TrialPlan
@@ -117,13 +116,7 @@ def _is_comparable(state: RunState, node: str, readings: Iterable[Tried]) -> boo
     record = state.nodes[node]
     if record.stale or is_set_by_hand(record) or is_volatile(state.dag, node, state.inputs):
         return False
-    digests = _digests_of(record.files)
-    read_files = (item for tried in readings for item in _digests_of(tried.files).items())
-    return all(digests.get(file, digest) == digest for file, digest in read_files)
-
-
-def _digests_of(files: Files | None) -> dict[tuple[str, str], str]:
-    return {} if files is None else {(stamp.path, stamp.kind): stamp.digest for stamp in files.stamps}
+    return all(tried.files is None or tried.files.agrees_with(record.files) for tried in readings)
 
 
 def _plan(nodes: Iterable[str], options: Options) -> TrialPlan:

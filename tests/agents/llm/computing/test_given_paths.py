@@ -3,17 +3,19 @@
 import os
 import runpy
 import sqlite3
+import threading
 from contextlib import closing
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.base.errors import Refused
-from hexdag_lab.core.runs.files import LabLocation
+from hexdag_lab.core.runs.files import LabLocation, Stamp
 from hexdag_lab.lab.notebook.taken_answers import take_answer
 from hexdag_lab.testing.endpoint import in_turn
-from hexdag_lab.worker.files import given
+from hexdag_lab.worker.files import given, stamps
 from hexdag_lab.worker.files.stamps import Disk
 from tests.agents.task_plans import add, add_planner, plan
 from tests.lab.conftest import until
@@ -72,8 +74,8 @@ def reader(name, *parameters):
     return python(READS.replace("def answer(**inputs):", first_lines))
 
 
-def called(code, exports, **options):
-    scratch = scratch_of({"exports": exports}, sources={"exports": [exports]}, site=SITE, **options)
+def called(code, exports, site=SITE, **options):
+    scratch = scratch_of({"exports": exports}, sources={"exports": [exports]}, site=site, **options)
     outcome = scratch.call_function(code, "answer", ("exports",))
     assert not outcome.error, outcome.traceback
     return outcome
@@ -134,13 +136,17 @@ CHANGES = {
     "added": (lambda: Path("exports/2026/unread.bin").write_bytes(b"1"), "exports changed"),
     "removed": (lambda: Path("exports/sales März.csv").unlink(), "exports/sales März.csv was deleted"),
     "renamed": (lambda: Path("exports/latest.csv").rename("exports/last.csv"), "exports/latest.csv was deleted"),
+    "a link that leads out": (lambda: Path("exports/may.csv").symlink_to("../other/holdout.csv"), "exports changed"),
+    "a link to a hidden file": (lambda: Path("exports/may.csv").symlink_to(".env"), "exports changed"),
+    "a new secret": (lambda: Path("exports/2026/may.csv").write_text(f"key\n{KEY}\n"), "exports changed"),
+    "a secret is gone": (lambda: Path("exports/token.txt").unlink(), "exports changed"),
     "rewritten": (lambda: keep_size_and_time(Path("exports/sales März.csv")), "changed"),
 }
 
 
 @pytest.mark.parametrize("is_large", [False, True])
 @pytest.mark.parametrize("kind", CHANGES)
-def test_any_change_of_an_open_file_makes_the_result_stale_and_none_of_a_closed_one(kind, is_large):
+def test_a_result_is_stale_once_an_open_file_changes_or_a_withheld_one_comes_or_goes(kind, is_large):
     if is_large:  # then nothing is hashed
         Path("exports/large.bin").write_bytes(b"\1" * 2**25)
     files = called(UNITS, Path("exports")).files
@@ -150,6 +156,49 @@ def test_any_change_of_an_open_file_makes_the_result_stale_and_none_of_a_closed_
     change, words = CHANGES[kind]
     change()
     assert words in Disk(SITE).change(files)
+
+
+def test_a_stamp_of_release_0_12_stays_fresh_beside_withheld_files():
+    files = called(UNITS, Path("exports")).files
+    old_stamps = tuple(Stamp(stamp.path, stamp.digest, "", stamp.kind) for stamp in files.stamps)
+    assert Disk(SITE).change(replace(files, stamps=old_stamps)) == ""
+
+
+def test_a_relative_path_means_the_owners_folder_or_fails(tmp_path, monkeypatch):
+    site = SITE._replace(folder=str(Path.cwd()))
+    assert called(UNITS, Path("exports"), site=site).value == 6
+
+    Path("worker/exports").mkdir(parents=True)
+    Path("worker/exports/sales.csv").write_text("units\n999\n")
+    monkeypatch.chdir("worker")
+    with pytest.raises(hx.NoRetry, match=r"runs in .*worker; give the path's \.absolute"):
+        called(UNITS, Path("exports"), site=site)
+    assert called(UNITS, tmp_path / "exports", site=site).value == 6
+
+
+@pytest.mark.parametrize("exports", ["pathlib.Path('many')", "sorted(pathlib.Path('many').iterdir())"])
+def test_an_unrelated_cell_looks_at_none_of_many_given_files(notebook, serve, monkeypatch, exports):  # noqa: F811
+    Path("many").mkdir()
+    for number in range(stamps.MAX_QUICK_FILES + 1):
+        Path(f"many/{number}.csv").write_text("units\n1\n")
+    notebook.cell(f"%load_ext hexdag_lab\nimport pathlib\nlab = hx.Lab(pool='inline')\nexports = {exports}")
+    add_analyst(notebook.get("lab"), serve, python("def answer(exports):\n    return 1"), "One.")
+    notebook.cell(ASK, "question")
+    notebook.get(f"answer.result({PATIENCE})")
+    notebook.cell("run = lab.live()")
+    paths, look_up, cells_thread = [], Disk._look_up, threading.current_thread()
+
+    def counted(disk, path, kind):
+        if threading.current_thread() is cells_thread:  # a screen has a thread, and a share of time, of its own
+            paths.append(path)
+        return look_up(disk, path, kind)
+
+    monkeypatch.setattr(Disk, "_look_up", counted)
+    Path("many/0.csv").write_text("units\n2\n")
+    notebook.cell("unrelated = 1")
+    assert paths == []
+    assert list(notebook.get("run.stale")) == ["answer"]
+    assert paths
 
 
 def test_a_change_while_the_code_runs_counts_even_if_it_is_undone(monkeypatch):

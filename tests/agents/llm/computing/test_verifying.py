@@ -62,6 +62,45 @@ def test_a_check_finds_a_mistake_and_goes_to_the_analyst(pool, serve, tmp_path):
         assert checkers_of(fork.state, "answer") == checkers_of(run.state, "answer") == ()
 
 
+SUM_OF_FILE = python("def answer(data):\n    return int(pd.read_csv(data).x.sum())"), "That is the sum."
+COMPARE_WITH_FILE = python("print('off by', result - pd.read_csv(data).x.sum())")
+
+
+def test_no_check_runs_on_files_that_have_changed_since_the_answer(lab, serve, tmp_path):
+    (data := tmp_path / "sales.csv").write_text("x\n1\n")
+
+    def review(prompt):
+        if "Nothing has run" in prompt:
+            return APPROVE
+        data.write_text("x\n1\n50\n")
+        return COMPARE_WITH_FILE
+
+    add_analyst(lab, serve, *SUM_OF_FILE)
+    reviewer = serve(review)
+    lab.add_agent(hx.LLMAgent("reviewer", model="other", url=reviewer.url, verifies=True))
+    run = lab.start(goal="Sum?", inputs={"data": data})
+    with pytest.warns(hx.StaleWarning):
+        assert results_of(run) == {"answer": 1}
+
+    assert "sales.csv changed" in reviewer.asked[-1].prompt
+    assert [(check.printed, check.has_worked) for check in checks_in(run)] == [("", False)]
+    assert checkers_of(run.state, "answer") == ()
+
+
+def test_a_check_counts_only_for_the_files_that_it_has_read(lab, serve, tmp_path):
+    (data := tmp_path / "sales.csv").write_text("x\n1\n")
+    add_analyst(lab, serve, *SUM_OF_FILE)
+    add_reviewer(lab, serve, COMPARE_WITH_FILE, APPROVE, verifies=True)
+    run = lab.start(goal="Sum?", inputs={"data": data})
+    results_of(run)
+    assert checkers_of(run.state, "answer") == ("reviewer",)
+
+    data.write_text("x\n3\n-2\n")
+    assert (list(run.stale), checkers_of(run.view.state, "answer")) == (["answer"], ())
+    run.rerun("answer")
+    assert (results_of(run), checkers_of(run.state, "answer")) == ({"answer": 1}, ())
+
+
 def test_a_check_has_files_databases_and_an_input_called_result(lab, serve, tmp_path):
     (notes := tmp_path / "notes.csv").write_text("a\n41\n")
     add_analyst(lab, serve, python("def answer(result):\n    return [result] * 40_000"), "Many.")
