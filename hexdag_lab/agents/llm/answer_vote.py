@@ -9,7 +9,7 @@ from functools import partial
 from hexdag_lab.agents.models.answer_turns import AnswerTurn
 from hexdag_lab.agents.models.config import Mind, ModelQuestion
 from hexdag_lab.agents.models.recordings import Tape
-from hexdag_lab.agents.prompts.context import framed_lines, framed_whole
+from hexdag_lab.agents.prompts.context import framed_lines, framed_whole, without_tags
 from hexdag_lab.agents.prompts.data_text import pictures_in, value_text
 from hexdag_lab.agents.prompts.forms import AnswerBallot
 from hexdag_lab.agents.prompts.shown_pictures import ShownPicture
@@ -17,6 +17,7 @@ from hexdag_lab.core.base.secrets import masked_words
 from hexdag_lab.core.dag.answer import CodeAnswer
 from hexdag_lab.core.dag.assumptions import WrittenAssumption
 from hexdag_lab.core.dag.deciding import assumptions_of, is_decided
+from hexdag_lab.core.machine.answers import describe_proposed_cuts
 from hexdag_lab.core.machine.proposals.answer_reviews import answer_in
 from hexdag_lab.core.machine.trials.checks import result_variable
 from hexdag_lab.core.runs.computation import OLD_TRY_TOOL, TRY_TOOL
@@ -82,6 +83,7 @@ async def vote_on_answer(mind: Mind, context: Context) -> Ballot:
         prompt.append(MEMO if code_answer.is_memo else NO_CODE)
     prompt.append(f"The words:\n{framed_whole(answer.words, author)}")
     prompt += _findings_of_lab(code_answer, answer.node, author)
+    prompt += map(without_tags, describe_proposed_cuts(state, answer.node, code_answer))
     has_seen_pictures: list[bool] = []  # for each response of the model
     question = ModelQuestion(
         "vote",

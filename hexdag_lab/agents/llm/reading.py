@@ -22,6 +22,7 @@ from hexdag_lab.agents.prompts.context import (
     framed_whole,
     nearest,
     neighbourhood,
+    without_tags,
 )
 from hexdag_lab.agents.prompts.data_text import value_text
 from hexdag_lab.agents.prompts.run_inputs import DescribedInputs, RunInput
@@ -32,7 +33,7 @@ from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.deciding import assumptions_of
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.tasks import taker_of, tasks_for
-from hexdag_lab.core.machine.answers import why_words_are_stale
+from hexdag_lab.core.machine.answers import describe_cuts, why_words_are_stale
 from hexdag_lab.core.machine.memos import number_sources
 from hexdag_lab.core.machine.proposals.answer_reviews import hidden_nodes
 from hexdag_lab.core.machine.queues.table import is_stage
@@ -115,6 +116,9 @@ def results_read(context: Context, mind: Mind) -> tuple[dict[str, Any], list[str
         else:
             missing.append(f"{name} is {state.value.lower()}")
     remarks = [text for name in values if name in run.state.dag for text in _about_answer(run.state, name)]
+    read_nodes = [name for name in values if name in run.state.dag]
+    sources = sorted({*read_nodes, *run.state.dag.above(*read_nodes)})
+    remarks += (without_tags(text) for name in sources for text in describe_cuts(run.state, name))
     if missing:
         remarks.append(f"Results that you would read, but there are none: {'; '.join(missing)}.")
     return values, remarks

@@ -83,6 +83,7 @@ IMAGE_TOKENS = 5000  #: reserved for an image; see `shown_pictures.MAX_SIDE`
 CACHE_WRITE = Fraction(5, 4)  #: the price of a token that is written to a provider's cache, against a plain one
 MAX_RETRIES = 2  #: after an error of the server or a dropped connection, as in the SDKs
 FILTER_REASON = "hexdag_lab_filter_reason"  #: in the metadata of a filtered answer: the end of an error's message
+CUT_RESULTS = "hexdag_lab_cut_results"  #: in the metadata of an answer: the `cut_results` of its attempt
 _VARIABLE = re.compile(r"\b[A-Z][A-Z0-9]*(?:_[A-Z0-9]+)+\b")
 _EXTRA = re.compile(r"pydantic-ai-slim\[[\w,-]+\]")
 _QUIRKS: dict[ModelServer, ServerQuirks] = {}
@@ -224,6 +225,7 @@ class ModelAttempt:
         self.heard: HeardCall | None = None  # the latest request, if the lab has seen it
         self.is_priced, self.is_estimate = True, False
         self.last_answer = 0  # its tokens
+        self.cut_results: list[str] = []  # the tools of whose results the latest request has only a part
         self.objections: list[str] = []  # against the latest answer
         self.timeout: asyncio.Timeout | None = None  # while its requests run
         self.paused_seconds = 0.0
@@ -602,6 +604,8 @@ class LimitedModel(WrapperModel):
             response = ModelResponse([], finish_reason="content_filter", metadata={FILTER_REASON: reason})
         response = with_thoughts_apart(response, attempt.heard)
         response = with_answer_as_call(response, parameters)
+        if attempt.cut_results:  # it is stored with the answer, since a replay or a rehearsal makes no cuts
+            response = replace(response, metadata={**(response.metadata or {}), CUT_RESULTS: attempt.cut_results})
         if mind.record is None or self._why_prompt_is_cut(messages, response):
             return response
         # Whether a rehearsal would be cut off here too depends on which of its tasks has run first.

@@ -118,6 +118,7 @@ class CodeAnswer:
     rules: str = field(default="", kw_only=True)  #: the team's rules under which it was written
     instructions: str | None = field(default=None, kw_only=True)  #: its agent's at that time; None in release 0.11
     is_memo: bool = field(default=False, kw_only=True)  #: its agent does not compute; see `core.machine.memos`
+    cut_results: tuple[str, ...] = field(default=(), kw_only=True)  #: like those of `core.runs.files.Files`
 
     def is_for(self, question: str, notes: Iterable[str]) -> bool:
         """Whether it answers the question with this digest, and follows these notes."""

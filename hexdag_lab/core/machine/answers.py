@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import replace
 from itertools import chain, takewhile
 
@@ -15,6 +16,7 @@ from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.tasks import ESCAPED_INPUTS, question_digest
 from hexdag_lab.core.dag.wiring import MANY
 from hexdag_lab.core.runs.computation import TRY_SECONDS, AnswerAbove, Computation, SentBack, rows_digest
+from hexdag_lab.core.runs.files import NO_FILES
 from hexdag_lab.core.runs.inputs import names_no_input, servers_of, shared_inputs, taken_by_parameter
 from hexdag_lab.core.runs.run import NodeRecord, NodeState
 from hexdag_lab.core.runs.sandbox import Sandbox
@@ -262,6 +264,34 @@ def _sandbox_for(state: RunState, name: str) -> Sandbox | None:
         return None if answer.sandbox is None else Sandbox(**answer.sandbox)
     seat = state.seats.get(state.dag.nodes[name].agent or "")
     return seat.sandbox if seat is not None and seat.computes else Sandbox()
+
+
+def describe_cuts(state: RunState, name: str) -> tuple[str, ...]:
+    """Return a sentence for a node's result, if its model has got only a part of what a tool returned."""
+    record = state.nodes[name]
+    if record.set_by or record.state is not NodeState.SUCCEEDED:
+        return ()
+    tools = set((record.files or NO_FILES).cut_results)
+    if (answer := state.dag.nodes[name].answer) is not None:
+        tools.update(answer.cut_results)
+    return (cut_text(name, tools),) if tools else ()
+
+
+def describe_cuts_above(state: RunState, name: str) -> tuple[str, ...]:
+    """Return those sentences for all nodes above one, since its result rests on theirs."""
+    return tuple(text for node in sorted(state.dag.above(name)) for text in describe_cuts(state, node))
+
+
+def describe_proposed_cuts(state: RunState, name: str, answer: CodeAnswer) -> tuple[str, ...]:
+    """Return those sentences for an answer that is voted on, and for all nodes above it."""
+    own = (cut_text(name, answer.cut_results),) if answer.cut_results else ()
+    above = describe_cuts_above(state, name) if name in state.dag else ()
+    return (*own, *above)
+
+
+def cut_text(name: str, tools: Iterable[str]) -> str:
+    cause = f"its model has got only a part of what {listed(sorted(tools))} returned"
+    return f"{name} rests on a cut result, and may be incomplete: {cause}."
 
 
 def answers_above(state: RunState, name: str) -> tuple[AnswerAbove, ...]:

@@ -150,6 +150,7 @@ class Task(NamedTuple):
     # -- A node: answers with code
     computation: Computation | None = None  # if its agent computes, or it has an answer
     answers_above: tuple[AnswerAbove, ...] = ()  # if an agent runs it
+    cuts_above: tuple[str, ...] = ()  # then also: what it is told of the nodes above that rest on a cut result
     check: CheckTask | None = None  # in a trial: a voter's code, which runs instead
 
     # -- A task in words

@@ -45,6 +45,7 @@ class Files:
         home: The lab's folder at that time. If it is elsewhere now, the project was moved.
         ran_at: When an answer has read what cannot be watched, such as the clock, in unix seconds; else 0.
         variables: The environment variables that its code names, each with its `pinned.variable_digest`.
+        cut_results: The tools of whose results its agent's model has got only a part, so that it has not read them all.
     """
 
     stamps: tuple[Stamp, ...] = ()
@@ -53,6 +54,7 @@ class Files:
     home: str = ""
     ran_at: float = 0.0
     variables: tuple[tuple[str, str], ...] = ()
+    cut_results: tuple[str, ...] = ()
 
     @property
     def paths(self) -> tuple[str, ...]:

@@ -19,7 +19,14 @@ from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.notes import NodeNote
 from hexdag_lab.core.dag.tasks import task_of
 from hexdag_lab.core.machine import rules
-from hexdag_lab.core.machine.answers import computes, has_other_figures, standing_answer
+from hexdag_lab.core.machine.answers import (
+    computes,
+    describe_cuts,
+    describe_cuts_above,
+    describe_proposed_cuts,
+    has_other_figures,
+    standing_answer,
+)
 from hexdag_lab.core.machine.explain import answers as answer_words
 from hexdag_lab.core.machine.explain.forgotten_actions import describe_left_out
 from hexdag_lab.core.machine.explain.outdated import why_outdated
@@ -72,6 +79,7 @@ AFTER_FAILED_VOTE = "Mend that agent, and then send a note such as “Answer aga
 HAS_ACTED = "has acted earlier"  #: the mark of a node whose outcome leaves out what it did before
 UNSEEN = "nobody has reviewed this result"
 NO_PICTURES = "could not see the pictures"
+RESTS_ON_CUT = "rests on a cut result"
 BEFORE_RULES = "written before the rules changed"
 MAX_QUOTED = 5  #: numbers in a sentence
 
@@ -180,6 +188,7 @@ def _present_finding(view: RunView, node: str) -> NodeFinding:
     output = output_of_node(state, node, run_view.reader_of(view))
     finding["result"] = with_figures(finding["result"], output)
     finding["remarks"] += warning_remarks(output)
+    finding["cautions"] += _describe_cuts(state, node)
     if cause := why_outdated(state, node, view.behind):
         finding["remarks"].insert(0, f"Stale: {safe(cause)}")
     if approved is not None:
@@ -224,6 +233,7 @@ def proposed_finding(view: RunView, proposal: str) -> NodeFinding:
     code_answer = answer_reviews.answer_in(record)
     finding["assumptions"] = box_of_proposal(code_answer, answer.node)
     finding["cautions"] += _describe_dropped(code_answer)
+    finding["cautions"] += map(safe_line, describe_proposed_cuts(state, answer.node, code_answer))
     if not answer.is_hidden:
         _mark_numbers(finding, code_answer.unsupported or ())
     result = [] if answer.is_hidden else _tried_result(view, record)
@@ -259,6 +269,10 @@ def _mark_numbers(finding: NodeFinding, numbers: Sequence[str]) -> None:
     if quoted := [f"“{number}”" for number in finding["unsupported"]]:
         verb = "is" if len(quoted) == 1 else "are"
         finding["cautions"].append(f"{listed(quoted, most=MAX_QUOTED)} {verb} {NOT_IN_RESULT}.")
+
+
+def _describe_cuts(state: RunState, node: str) -> list[str]:
+    return [safe_line(text) for text in (*describe_cuts(state, node), *describe_cuts_above(state, node))]
 
 
 def _describe_dropped(answer: CodeAnswer) -> list[str]:
@@ -388,6 +402,8 @@ def _error(state: RunState, node: str) -> str:
 def _mark(state: RunState, node: str, answer: answer_words.ShownAnswer | None) -> str:
     if why_outdated(state, node, {}):
         return "stale"
+    if _describe_cuts(state, node):
+        return RESTS_ON_CUT
     if answer is None:
         return ""
     if rules.rule_changes(state, node):

@@ -52,6 +52,7 @@ class Accesses:
         scratch: The folders that it has created as temporary ones, or removed.
         handed: The files and folders whose paths it has handed to other processes, as they were then.
         uses_processes: Whether it has given work to other Python processes, as with joblib or `multiprocessing`.
+        cut_results: The tools of whose results its agent's model has got only a part.
         own_process: Whether the process only runs nodes, so that no thread in it belongs to the user's program.
     """
 
@@ -61,6 +62,7 @@ class Accesses:
         self.scratch: set[str] = set()
         self.handed: dict[str, os.stat_result] = {}
         self.uses_processes, self.own_process = False, own_process
+        self.cut_results: set[str] = set()
         self._globbed: set[str] = set()
         self._tried: set[str] = set()
 
@@ -82,6 +84,7 @@ class Accesses:
         self.scratch |= other.scratch
         self.handed.update(other.handed)
         self.uses_processes |= other.uses_processes
+        self.cut_results |= other.cut_results
 
     def files_read(self) -> list[tuple[str, StampKind, str]]:
         """Return the path, kind and signature of all that it has read and not written."""

@@ -266,6 +266,8 @@ class Watch(CallWatch):
     def files(self) -> Files | None:
         """The files and environment variables that the attempt has read; None if its files cannot be watched."""
         files = self._read_files()
+        if files is not None and self.cut_results:
+            files = replace(files, cut_results=tuple(sorted(self.cut_results)))
         # A variable that the node or its `setup=` has set is no input.
         given = {name: value for name, value in self._variables.items() if os.environ.get(name) == value}
         digests = ((name, variable_digest(name, value)) for name, value in given.items())

@@ -128,6 +128,7 @@ class MapAttempt:
         self._ended |= self._to_save_again
         for outcome in self._ended.values():  # so the result is stale if one of its files has changed since
             accesses.add_files_read(outcome.files)
+            accesses.cut_results.update(outcome.cut_results)
         self._unreported: EndedItems | None = dict(self._ended)  # the kept ones, until the first report
 
         node_scope = current_scope()

@@ -204,7 +204,7 @@ class ItemCaller:
             return ItemOutcome("failed", failure=failure), is_own_timeout(error)
         finally:
             self._accesses.add(accesses)
-        return ItemOutcome("done", value, files=accesses.files_read()), False
+        return ItemOutcome("done", value, files=accesses.files_read(), cut_results=sorted(accesses.cut_results)), False
 
     async def _result(self, call: Callable[[], Any], on_loop: bool, waited: WaitClock) -> Any:
         """Calls an item's function, on the event loop or on a thread, and returns its value within the timeout."""

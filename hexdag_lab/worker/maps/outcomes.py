@@ -71,6 +71,7 @@ class ItemOutcome(NamedTuple):
         failure: Its error, also if `on_error` has stood in.
         files: The path, kind and signature of each file that its result was made from.
         seconds: How long its last try took; None under release 0.6.
+        cut_results: The tools of whose results its agent's model has got only a part.
         is_denied: Whether it has failed of a wrong key, model or account, before its attempt had any answer. Not saved.
     """
 
@@ -79,6 +80,7 @@ class ItemOutcome(NamedTuple):
     failure: Failure | None = None
     files: Sequence[Sequence[str]] = ()
     seconds: float | None = None
+    cut_results: Sequence[str] = ()
     is_denied: bool = False
 
 
@@ -106,7 +108,8 @@ def _encode(items: Sequence[MapItem], ended: EndedItems) -> ValueRef:
     for position, outcome in ended.items():
         files = [list(file) for file in outcome.files]
         id_ = items[position].outcome_id
-        rows.append([id_, outcome.state, outcome.value, encode(outcome.failure), files, outcome.seconds])
+        failure = encode(outcome.failure)
+        rows.append([id_, outcome.state, outcome.value, failure, files, outcome.seconds, list(outcome.cut_results)])
     return values.compress(values.encode(rows))  # the map's result stores them a second time
 
 

@@ -19,7 +19,7 @@ from pydantic_ai import Tool
 from hexdag_lab.agents.llm.asking import goal_text
 from hexdag_lab.agents.llm.whole_inputs import WholeInputs
 from hexdag_lab.agents.llm.working.answer_calls import AnswerCalls
-from hexdag_lab.agents.llm.working.briefing_text import briefing_text
+from hexdag_lab.agents.llm.working.briefing_text import briefing_text, cuts_text
 from hexdag_lab.agents.llm.working.call_allowance import CallsLeft
 from hexdag_lab.agents.llm.working.note_reader import NoteReader
 from hexdag_lab.agents.llm.working.runs import Works
@@ -176,6 +176,7 @@ class Analysis:
         if self._inputs:
             parts.append(framed_whole(self._inputs_text, "inputs"))
         parts += map(prompts.answer_above_text, task.answers_above)
+        parts.append(cuts_text(task.cuts_above).strip())
         if (answer := self._computation.answer) is not None:
             present = self._present or NO_CODE
             has_lost_note = not set(answer.note_texts) <= set(map(masked_words, task.notes.texts))
@@ -367,6 +368,7 @@ class Analysis:
             rows_digest=rows_digest(definition.tried.result, definition.tried.files),
             dropped=dropped_assumptions(definition.source, self._ctx.node, computation.answer),
             unsupported=self._unfound_numbers(definition, words),
+            cut_results=calls.cut_results,
         )
         return following(answer, self._ctx.node, computation.assumptions)
 

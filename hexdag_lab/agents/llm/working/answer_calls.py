@@ -10,22 +10,25 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
 from typing import Any
 
 from pydantic_ai import ApprovalRequired, CallDeferred, ModelRetry, RunContext, ToolReturn
-from pydantic_ai.messages import ToolCallPart, ToolReturnPart
+from pydantic_ai.messages import ModelResponse, ToolCallPart, ToolReturnPart
 from pydantic_ai.toolsets import ToolsetTool
 
 from hexdag_lab.agents.llm.whole_inputs import WholeInputs
 from hexdag_lab.agents.models.config import Mind
+from hexdag_lab.agents.models.requests import CUT_RESULTS
 from hexdag_lab.core.base.errors import CallRejected, HexdagError
 from hexdag_lab.core.base.secrets import HIDDEN
+from hexdag_lab.core.machine.answers import cut_text
 from hexdag_lab.core.runs.run import is_final
 from hexdag_lab.core.runs.steps import StepIntent
 from hexdag_lab.model_calls.exchange import wait_async
 from hexdag_lab.worker.failures import failure_of
+from hexdag_lab.worker.files.audit_hook import current_accesses
 from hexdag_lab.worker.steps.call_order import CallNotRun, CallOrder, CallTurn
 from hexdag_lab.worker.steps.outcomes import error_line
 from hexdag_lab.worker.steps.scope import StepScope, current_scope
@@ -50,9 +53,12 @@ class AnswerCalls:
         self._errors: dict[str, str] = {}  # the latest of each read-only tool
         self._unavailable: dict[str, str] = {}  # the latest that shows that its source could not be asked
         self._succeeded = set[str]()
+        self._cut_results = set[str]()
 
-    def expect(self, calls: Sequence[ToolCallPart]) -> None:
-        """The model has answered with these calls."""
+    def expect(self, response: ModelResponse) -> None:
+        """The model has answered, with or without calls."""
+        calls = response.tool_calls
+        self._cut_results.update((response.metadata or {}).get(CUT_RESULTS, ()))
         if self._order is not None:
             self._order.close()
         self._order = None if self._scope is None else CallOrder(self._scope, self._reader.looks)
@@ -127,6 +133,11 @@ class AnswerCalls:
         return sorted(self._succeeded - self._lab_tools)
 
     @property
+    def cut_results(self) -> tuple[str, ...]:
+        """The names of the agent's own tools of whose results the model has got only a part."""
+        return tuple(sorted(self._cut_results - self._lab_tools))
+
+    @property
     def actions_taken(self) -> list[ToolCallPart]:
         """The calls that have acted, or may have."""
         return [call for call, turn in self._turns if turn.is_action and _may_have_acted(turn)]
@@ -143,6 +154,9 @@ class AnswerCalls:
             name, line = min(self._unavailable.items())
             problem = f"no tool has given a result, so the model's reply rests on nothing: {name} has raised"
             raise HexdagError(f"{problem} {_shown_error(line, self._scope)}. Mend that, and retry the task")
+        if self.cut_results and (accesses := current_accesses()) is not None:
+            accesses.cut_results.update(self.cut_results)
+            self._scope.attempt.log(cut_text(self._scope.label, self.cut_results))  # it names an item or a case
         for name in sorted(self._errors.keys() - self._succeeded):
             error = _shown_error(self._errors[name], self._scope)
             problem = f"{self._scope.label} has a result, but each of its calls of {name} has raised"

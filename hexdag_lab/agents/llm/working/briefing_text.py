@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 from hexdag_lab.agents.prompts.context import framed_whole, without_tags
 from hexdag_lab.agents.prompts.whole_values import whole_text
@@ -33,6 +33,13 @@ def briefing_text(briefing: Briefing | None) -> str:
 def words_above_text(answers: Iterable[AnswerAbove]) -> str:
     """Return the paragraphs that follow the inputs; empty unless an agent has computed one of those."""
     return "".join(f"\n\n{words_text(answer)}" for answer in answers if answer.source)
+
+
+def cuts_text(cuts: Sequence[str]) -> str:
+    """Return a paragraph on the results that rest on a cut one; empty without any. It is in no recording's key."""
+    if not cuts:
+        return ""
+    return "\n".join(["\n\nSome inputs are not whole. Say so where it matters.", *map(without_tags, cuts)])
 
 
 def words_text(answer: AnswerAbove) -> str:

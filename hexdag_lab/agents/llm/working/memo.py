@@ -87,6 +87,7 @@ class Memo:
         self._told_numbers: set[str] = set()
         self._is_told = False
         self._answers = 0
+        self._cut_results: tuple[str, ...] = ()
 
     def _read(self, node: str) -> Any:
         result = self._sources.results[node]
@@ -114,6 +115,7 @@ class Memo:
             return reminder
         if self._computation is not None:
             calls.check_evidence()
+        self._cut_results = calls.cut_results
         objections = await self._propose(reply)
         allowance.renew()
         return objections
@@ -185,6 +187,7 @@ class Memo:
             conversation=self._conversation,
             unsupported=self._unfound(reply),
             is_memo=True,
+            cut_results=self._cut_results,
         )
         return answer, Tried(NodeState.SUCCEEDED, 0, result=result, preview=preview, files=files)
 

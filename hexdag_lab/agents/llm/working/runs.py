@@ -22,7 +22,7 @@ from hexdag_lab.core.runs.attempt import Spending
 from hexdag_lab.worker.context import context as node_context
 from hexdag_lab.worker.reporter.agent_link import AgentLink
 
-from .briefing_text import briefing_text, words_above_text
+from .briefing_text import briefing_text, cuts_text, words_above_text
 from .note_reader import NoteReader, notes_text
 from .own_tools import conditional_tools, has_action, has_unasked_action, names_of_tools
 
@@ -64,6 +64,7 @@ class Runs:
         head = f"{goal}\n\nThe step: {task}\n\n"
         words = words_above_text(() if ctx is None else ctx.task.answers_above)
         prompt = head + briefing_text(None if ctx is None else ctx.task.briefing) + given.text + words
+        prompt += cuts_text(() if ctx is None else ctx.task.cuts_above)
         matter = head + given.recording_key + words
         spending = (None if ctx is None else ctx.task.spending) or Spending()
         question = ModelQuestion(

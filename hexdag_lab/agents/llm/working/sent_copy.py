@@ -68,6 +68,11 @@ class _Passage(NamedTuple):
         return len(self.text) + PICTURE_SIZE * self.picture_count
 
 
+class _Copy(NamedTuple):
+    messages: list[ModelMessage]
+    cut_results: list[str]  #: the tools of whose results it has only a part
+
+
 class SentCopy:
     """What one attempt has learned from refusals. `pictures` are those of its prompt.
 
@@ -93,7 +98,8 @@ class SentCopy:
             return await send(messages)
         limit = known_limit = self._picture_limits.get(endpoint, MAX_IN_REQUEST)
         while True:
-            copy = await asyncio.to_thread(self._copy, messages, passages, limit)  # it decodes the pictures
+            # This decodes the pictures.
+            copy, attempt.cut_results = await asyncio.to_thread(self._copy, messages, passages, limit)
             try:
                 response = await send(copy)
                 break
@@ -155,8 +161,9 @@ class SentCopy:
                     passages.append(_Passage((number, position), part, self._prompt))
         return passages
 
-    def _copy(self, messages: list[ModelMessage], passages: list[_Passage], limit: int) -> list[ModelMessage]:
+    def _copy(self, messages: list[ModelMessage], passages: list[_Passage], limit: int) -> _Copy:
         copy = list(messages)
+        cut_results = set[str]()
         free_places = _places_for_pictures(passages, limit)
         for passage in reversed(passages):  # the model has seen the older pictures, and has just asked for the latest
             room = self._room(passage)
@@ -175,7 +182,10 @@ class SentCopy:
             is_answered = passage.place[0] < len(messages) - 1
             if is_answered and (room < passage.size or most < wanted):
                 self.has_changed_history = True
-        return copy
+            lacks_pictures = len(images) < len(passage.facts.pictures) and not is_answered  # else it may have seen them
+            if isinstance(passage.part, ToolReturnPart) and (room < passage.size or lacks_pictures):
+                cut_results.add(passage.source)
+        return _Copy(copy, sorted(cut_results))
 
 
 def _without_lone_thoughts(message: ModelMessage) -> ModelMessage:

@@ -127,7 +127,7 @@ async def _converse(
 async def _call_tools(run: AgentRun[None, Any], node: CallToolsNode[None, Any], answers: AnswerCalls) -> Any:
     """Make the calls of an answer, and return the next node. pydantic-ai does not get those of former tools."""
     response = node.model_response
-    answers.expect(response.tool_calls)
+    answers.expect(response)
     if not (replayed := await answers.replay_outdated()):
         return await run.next(node)
     following: Any = ModelRequestNode(ModelRequest([]))

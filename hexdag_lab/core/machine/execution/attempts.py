@@ -26,7 +26,14 @@ from hexdag_lab.core.machine import effects as ef
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import memos, rule_checks, rules
 from hexdag_lab.core.machine import messages as ms
-from hexdag_lab.core.machine.answers import answers_above, computation_of, computes, run_inputs_for, takes_all_inputs
+from hexdag_lab.core.machine.answers import (
+    answers_above,
+    computation_of,
+    computes,
+    describe_cuts_above,
+    run_inputs_for,
+    takes_all_inputs,
+)
 from hexdag_lab.core.machine.budget.limits import Purse, purse
 from hexdag_lab.core.machine.discussion import briefings
 from hexdag_lab.core.machine.discussion.goal_checks import follow_goal, needs_call
@@ -262,6 +269,8 @@ def _needs_finished_upstreams(state: RunState, spec: NodeSpec) -> bool:
     """
     if spec.each is not None or is_source(state, spec.name) or computes(state, spec) or _is_memo(state, spec.name):
         return True
+    if spec.agent and any(state.dag.nodes[node].agent for node in state.dag.above(spec.name)):
+        return True  # its model is told if one of those results rests on a cut result
     return spec.effects or reusable(spec) or spec.exclusive is not None or lane_of(state, spec) != MAIN
 
 
@@ -379,6 +388,7 @@ def task_of(state: RunState, name: str) -> Task:
         computation=computation,
         memo=memo,
         answers_above=answers_above(state, name) if spec.agent else (),
+        cuts_above=describe_cuts_above(state, name) if spec.agent else (),
         rules=rules.rules_of_task(state, name) if spec.agent else _NO_RULES,
         spending=state.spending(spec.agent) if spec.agent else None,
         goal=state.discussion.goal if spec.agent else "",

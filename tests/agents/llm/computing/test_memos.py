@@ -8,6 +8,7 @@ import hexdag_lab as hx
 from hexdag_lab.testing.endpoint import ToolCall, in_turn
 from hexdag_lab.views.model.finding import finding_of
 from tests.agents.llm.computing.kit import APPROVE, COMPUTES, add_analyst, add_reviewer, python, sales_of
+from tests.agents.llm.working.long_pages import fetch, fetching, with_window
 
 pytestmark = COMPUTES
 TOTAL = "def total(sales):\n    return int(sales['units'].sum())\n"
@@ -196,3 +197,18 @@ def test_on_workers_a_long_memo_finds_its_numbers_in_the_rules_and_in_a_large_ta
         assert run.unsupported("memo") == ["4.25%"]
         assert finding_of(run.view, "memo")["is_checked"]
         assert "hx.task(" in run.code()
+
+
+@pytest.mark.slow
+@pytest.mark.filterwarnings("ignore:.*gets only a part of it")
+def test_an_answer_and_a_memo_that_rest_on_cut_results_say_so_also_to_their_reviewer(lab, serve):
+    analyst = serve(with_window(100_000, *fetching(150_000), python(TOTAL), "612 units."))
+    writer = serve(with_window(100_000, *fetching(150_000), TRUE))
+    lab.add_agent(hx.LLMAgent("analyst", model="scripted", url=analyst.url, python=True, tools=[fetch]))
+    lab.add_agent(hx.LLMAgent("writer", model="scripted", url=writer.url, does="Writes memos", tools=[fetch]))
+    reviewer = add_reviewer(lab, serve)
+    run = start(lab)
+    run.wait(60)
+    cautions = finding_of(run.view, "memo")["cautions"]
+    assert [text.partition(" rests on a cut result")[0] for text in cautions] == ["memo", "total"]
+    assert all(text in reviewer.asked[-1].prompt for text in cautions)

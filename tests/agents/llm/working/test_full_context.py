@@ -1,28 +1,17 @@
 """After a server has refused a conversation as too long, the model's copy of what it has read is cut."""
 
-import json
 from itertools import groupby, pairwise
 
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.testing.endpoint import Misbehaviour, ToolCall, in_turn
+from hexdag_lab.testing.endpoint import ToolCall, in_turn
+from hexdag_lab.views.model.finding import finding_line, finding_of
 from tests.agents.conftest import NEEDS_MODELS
-from tests.agents.llm.working.tool_users import researcher, started
+from tests.agents.llm.working.long_pages import TOO_LONG, fetch, fetching, page, with_window
+from tests.agents.llm.working.tool_users import TASK, researcher, started
 
 pytestmark = [NEEDS_MODELS, pytest.mark.filterwarnings("ignore:.*gets only a part of it")]
-
-TOO_LONG = Misbehaviour(status=400, body=json.dumps({"error": {"message": "over the context length"}}).encode())
-
-
-def page(size):
-    return f"The first words of {size}. ".ljust(size - 16, "x") + " The last words."
-
-
-@hx.tool(read_only=True)
-def fetch(size: int) -> str:
-    """Return a page."""
-    return page(size)
 
 
 @hx.tool
@@ -41,15 +30,6 @@ def query(statement: str, size: int) -> str:
 def publish() -> str:
     """Publish the report."""
     return "published"
-
-
-def fetching(*sizes):
-    return [ToolCall("fetch", {"size": size}) for size in sizes]
-
-
-def with_window(characters, *answers):
-    script = in_turn(*answers)
-    return lambda prompt: TOO_LONG if len(prompt) > characters else script(prompt)
 
 
 def lengths(endpoint):
@@ -201,3 +181,58 @@ def test_a_page_that_exceeds_a_limit_before_any_server_sees_it_is_named(lab, ser
     with pytest.raises(hx.RunFailed, match=r"those of fetch \(500,\d+ characters\).*raise that limit"):
         started(lab, researcher(endpoint, [fetch], tokens=50_000)).wait(60)
     assert len(endpoint.asked) == 1
+
+
+# -- a result that rests on a cut one
+
+
+CUT = "order rests on a cut result"
+
+
+def cautions(run, node):
+    return " ".join(finding_of(run.view, node)["cautions"])
+
+
+def reading_in_part(prompt):
+    if len(prompt) > 100_000:
+        return TOO_LONG
+    return "Done." if "first words" in prompt or "Sum up" in prompt else fetching(150_000)
+
+
+def test_a_result_that_rests_on_a_cut_one_says_so_on_screens_and_to_the_nodes_below(serve, pool, tmp_path):
+    def length(order):
+        return len(order)
+
+    endpoint = serve(reading_in_part)
+    dag = TASK.add_node(length).add_node(hx.task("researcher", "Sum up.", name="summary").after("length"))
+    with hx.Lab(pool=pool, store="memory://") as lab:
+        run = started(lab, researcher(endpoint, [fetch]), dag)
+        run.wait(120)
+        assert CUT in endpoint.asked[-1].prompt
+        assert [CUT in cautions(run, node) for node in ("order", "length", "summary")] == [True] * 3
+        assert finding_line(run.view, "summary")["mark"] == "rests on a cut result"
+        assert "a part of what fetch returned" in run.report(tmp_path / "report.html").read_text()
+
+
+def test_the_mark_outlives_a_replay_and_goes_with_a_whole_reading(lab, serve):
+    endpoint = serve(in_turn(*fetching(150_000), TOO_LONG, TOO_LONG, "Done.", *fetching(500), "Done."))
+    run = started(lab, researcher(endpoint, [fetch]))
+    run.wait(60)
+    requests = len(endpoint.asked)
+    edited = hx.task("researcher", "Find the price, and order one.", "Order", timeout=60)
+    run.propose(run.dag.replace_node("order", edited)).wait(60)
+    run.wait(60)
+    assert (len(endpoint.asked), CUT in cautions(run, "order")) == (requests, True)
+    run.rerun("order").wait(60)
+    run.wait(60)
+    assert cautions(run, "order") == ""
+
+
+def test_a_map_is_marked_for_the_cut_of_an_item(lab, serve):
+    @hx.node(agent="researcher", each="pages")
+    def order(page) -> str:
+        """Read the page."""
+
+    run = started(lab, researcher(serve(reading_in_part), [fetch]), hx.Dag.of(order), inputs={"pages": [1, 2]})
+    run.wait(60)
+    assert CUT in cautions(run, "order")

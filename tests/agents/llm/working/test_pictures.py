@@ -126,7 +126,8 @@ def test_a_picture_is_sent_as_a_file_that_providers_take(make, media_type):
 def test_of_500_pictures_eight_are_sent_and_the_model_is_told_of_the_others(lab, serve):
     endpoint = serve(in_turn(ToolCall("chart"), "Seen."))
     with pytest.warns(UserWarning, match="at most 8 of the 500 pictures from chart"):
-        started(lab, researcher(endpoint, [tool_of([image(shade) for shade in range(500)])])).wait(60)
+        started(lab, researcher(endpoint, [tool_of([image(shade) for shade in range(500)])]), run_id="run").wait(60)
+    assert lab.attach("run").state.nodes["order"].files.cut_results == ("chart",)
     assert shades_in(endpoint.asked[-1]) == list(range(8))
     assert "at most 8 pictures: 492 pictures" in str(endpoint.asked[-1].body)
 
