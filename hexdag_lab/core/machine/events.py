@@ -811,6 +811,9 @@ class NodeSuspended(_OfNode):
 
     waits_for: str
     saved: ValueRef | None = None
+    #: the version in the attempt's `ctx.dag`, which is older than that of its start if it has waited for a worker;
+    #: 0: that of the node's last start
+    sees: int = 0
 
 
 @record

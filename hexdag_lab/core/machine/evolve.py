@@ -597,7 +597,7 @@ def _node_suspended(state: RunState, event: ev.NodeSuspended) -> RunState:
     old = state.nodes[event.node]
     record = old._replace(
         state=NodeState.SUSPENDED, submitted=False, waits_for=event.waits_for, saved=event.saved,
-        why=f"waits for {event.waits_for}", sees=old.sees or old.version,
+        why=f"waits for {event.waits_for}", sees=old.sees or event.sees or old.version,
     )  # fmt: skip
     waiters = FrozenDict({**state.waiters, event.waits_for: (*state.waiters.get(event.waits_for, ()), event.node)})
     state = state._replace(

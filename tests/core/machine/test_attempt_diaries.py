@@ -432,6 +432,21 @@ def test_a_suspended_node_goes_on_with_the_decision() -> None:
     assert task.decisions == {"p1": "APPLIED"}
 
 
+def test_a_node_goes_on_with_the_version_that_it_saw_although_it_had_waited_for_a_worker() -> None:
+    lab = Diary("fit")
+    lab.start()
+    first = lab.task("fit")
+    lab.propose("p1", lab.change().add_node(spec("more")), by="eve")
+    lab.vote("p1", "ada")
+    lab.vote("p1", "bob")
+    lab.begins("fit")
+    lab.suspends("fit", "decided already")
+    lab.runs("more")
+    again = lab.task("fit")
+    assert (again.fence, again.version) == (2, 2)
+    assert again.sees == first.sees == 1  # the id of its answer depends on it, so that would be reviewed again
+
+
 def test_a_node_that_waits_for_what_is_decided_already_or_is_not_there_goes_on_at_once() -> None:
     lab = Diary("fit")
     lab.start()

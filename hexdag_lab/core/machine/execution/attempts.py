@@ -721,7 +721,14 @@ def suspended(step: Step, message: ms.Suspended, record: NodeRecord) -> None:
         step.emit(
             ev.StepReached, node=message.node, version=version, step=message.step, state="waiting", request=waits_for
         )
-    step.emit(ev.NodeSuspended, node=message.node, version=step.state.version, waits_for=waits_for, saved=message.saved)
+    step.emit(
+        ev.NodeSuspended,
+        node=message.node,
+        version=step.state.version,
+        waits_for=waits_for,
+        saved=message.saved,
+        sees=record.saw,
+    )
     if message.asks is not None or message.lacks_login:
         return
     proposal = step.state.proposals.get(message.proposal)

@@ -142,6 +142,7 @@ def follow_nodes(step: Step) -> None:
                 version=step.state.version,
                 waits_for=proposal.id,
                 saved=None,
+                sees=record.saw,
             )
 
 
