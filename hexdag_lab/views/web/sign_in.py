@@ -97,10 +97,10 @@ def _without_token(search: str) -> str:
 def _cookie_header(request: HTTPServerRequest, value: str) -> str:
     """Return a cookie for this dashboard alone. Without `Path`, the browser keeps it below a proxy's prefix."""
     place = hashlib.sha256(f"{request.host}{request.path}".encode()).hexdigest()[:12]  # all ports share their cookies
-    return _protected(request, f"{COOKIE}{place}={value}")
+    return _with_flags(request, f"{COOKIE}{place}={value}")
 
 
-def _protected(request: HTTPServerRequest, cookie: str) -> str:
+def _with_flags(request: HTTPServerRequest, cookie: str) -> str:
     header = f"{cookie}; HttpOnly; SameSite=Lax"  # Lax: a link from a chat arrives signed in
     if "https" in (request.protocol, request.headers.get("X-Forwarded-Proto")):
         return f"{header}; Secure"
@@ -165,7 +165,7 @@ def _proof_header(request: HTTPServerRequest, user: str, password: str) -> str:
     """Return the cookie with the proof, which lasts as long as Panel's own."""
     seconds = int(timedelta(days=pn.config.oauth_expiry).total_seconds())
     cookie = f"{PROOF_COOKIE}={_proof(user, password)}; Path={pn.config.cookie_path}; Max-Age={seconds}"
-    return _protected(request, cookie)
+    return _with_flags(request, cookie)
 
 
 def give_proofs() -> None:
@@ -220,14 +220,14 @@ def file_passwords() -> Passwords:
         return source
     give_proofs()
     try:
-        found = Passwords(passwords_of(source), _unchanged_since(source))
+        passwords = Passwords(passwords_of(source), _unchanged_since(source))
     except (ValueError, OSError) as error:
         _log.error("nobody can log in: %s", error)
         return Passwords({})
     # If the file is moved later, its name must not become a password. The public name is per session.
     has_private_name(pn.config, "_basic_auth_", "Panel", "the name of the logins' file is a password once it is moved")
-    pn.config._basic_auth_ = found
-    return found
+    pn.config._basic_auth_ = passwords
+    return passwords
 
 
 def _unchanged_since(source: str | Mapping[str, str]) -> float:

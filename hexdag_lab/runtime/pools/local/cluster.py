@@ -44,7 +44,8 @@ SHORT_LIFE = 10.0  #: seconds; if workers keep dying sooner than this, restarts 
 LONGEST_PAUSE = 2.0  #: seconds; the longest delay
 CERTIFICATE = "cluster.pem"  #: the file in the cluster's folder with its key and certificate
 #: The key ends with its cluster. Dates would only stop a service that runs for long, or whose clock is set back.
-VALID_FROM, VALID_UNTIL = datetime(1970, 1, 1, tzinfo=UTC), datetime(9999, 12, 31, tzinfo=UTC)
+VALID_FROM = datetime(1970, 1, 1, tzinfo=UTC)
+VALID_UNTIL = datetime(9999, 12, 31, tzinfo=UTC)
 
 
 class OwnCluster:
