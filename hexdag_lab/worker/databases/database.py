@@ -12,18 +12,24 @@ from typing import TYPE_CHECKING, Any
 from hexdag_lab.serialization.data_sources import DataSource
 from hexdag_lab.serialization.data_values import leaves_of
 
-from .description import describe_database
-from .duckdb_file import DuckDbLocation, locate_duckdb, read_duckdb
+from .duckdb_file import DuckDbLocation, locate_duckdb
 from .engines import locate_server
-from .location import Location, refusal
+from .location import Location, Params, refusal
 from .server import ServerLocation
 from .sqlite import SqliteLocation, locate_sqlite
+lazy from .description import describe_schema
+lazy from .duckdb_rows import read_duckdb
+lazy from .parameters import plain_params
 
 if TYPE_CHECKING:
     import pandas as pd
 
 MAX_DEPTH = 4  #: levels of lists and dicts that are searched for connections, since a list may contain itself
-_USAGE = "Its query(sql) runs one statement, which may only read, and returns a pandas DataFrame.\n"
+_USAGE = (
+    "Its query(sql, params=None) runs one statement, which may only read, and returns a pandas DataFrame. "
+    "Never format the value of an input into the SQL, but bind it: "
+    'query("… where city = :city and id in :ids", {"city": city, "ids": ids}).\n'
+)
 
 
 class Database(DataSource):
@@ -53,20 +59,27 @@ class Database(DataSource):
         if _is_server(connection):  # from now on this process has the login, for which a node may be waiting
             self._locate()
 
-    def query(self, sql: str) -> pd.DataFrame:
-        """Run one statement that reads, and return its rows. From a server, more than 1,000,000 are an error."""
+    def query(self, sql: str, params: Params | None = None) -> pd.DataFrame:
+        """Run one statement that reads, and return its rows. From a server, more than 1,000,000 are an error.
+
+        Args:
+            sql: The statement. Without `params`, it goes to the database as it is written.
+            params: The value for each `:name` in it, in any dialect. A list fits after `in`, as in `id in :ids`.
+        """
         if not isinstance(sql, str):
             raise TypeError(f"query takes SQL as text, not {type(sql).__name__}")
+        if params is not None:
+            params = plain_params(params)
         if _is_duckdb(self._connection):  # it may be in memory, or have settings with which no other can be opened
             with self._connection.cursor() as cursor:
-                return read_duckdb(cursor, sql)
-        return self._locate().query(sql)
+                return read_duckdb(cursor, sql, params)
+        return self._locate().query(sql, params)
 
     def paths(self) -> tuple[str, ...]:
         return self._locate().paths()
 
     def describe(self, room: int) -> str:
-        return _USAGE + describe_database(self._locate(), room - len(_USAGE))
+        return _USAGE + describe_schema(self._locate().schema(), room - len(_USAGE))
 
     def identity(self) -> str:
         return self._locate().address
@@ -107,15 +120,17 @@ def _locate(connection: Any, *, read_only_account: bool, for_agents: bool) -> Lo
     if _is_server(connection):
         return locate_server(connection.engine, read_only_account=read_only_account, for_agents=for_agents)
     if not _is_of_sqlalchemy(connection):
-        return _locate_file(connection)
+        return _locate_file(connection, is_of_sqlalchemy=False)
     if connection is not connection.engine and not connection.closed:  # its transaction is the one that counts
-        return _locate_file(connection.connection.driver_connection)
+        return _locate_file(connection.connection.driver_connection, is_of_sqlalchemy=True)
     with closing(connection.engine.raw_connection()) as pooled:
-        return _locate_file(pooled.driver_connection)
+        return _locate_file(pooled.driver_connection, is_of_sqlalchemy=True)
 
 
-def _locate_file(connection: Any) -> Location:
-    return locate_sqlite(connection) if isinstance(connection, sqlite3.Connection) else locate_duckdb(connection)
+def _locate_file(connection: Any, *, is_of_sqlalchemy: bool) -> Location:
+    if isinstance(connection, sqlite3.Connection):
+        return locate_sqlite(connection, is_of_sqlalchemy=is_of_sqlalchemy)
+    return locate_duckdb(connection)
 
 
 def with_databases(value: Any, depth: int = MAX_DEPTH) -> Any:
@@ -151,7 +166,7 @@ def describe_database_file(path: str | Path, room: int) -> str | None:
     with Path(path).open("rb") as file:
         header = file.read(16)
     if header == b"SQLite format 3\0":
-        return describe_database(SqliteLocation(str(path)), room)
+        return describe_schema(SqliteLocation(str(path)).schema(), room)
     if header[8:12] == b"DUCK":
-        return describe_database(DuckDbLocation(str(path)), room)
+        return describe_schema(DuckDbLocation(str(path)).schema(), room)
     return None

@@ -12,7 +12,10 @@ from typing import TYPE_CHECKING, Any
 
 from hexdag_lab.core.runs.sandbox import GB
 
-from .location import Location, QueryFailed, refusal
+from .location import FileLocation, Params, refusal
+lazy from .duckdb_rows import read_duckdb
+lazy from .duckdb_schema import read_duckdb_schema
+lazy from .schema import Schema
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -26,7 +29,7 @@ _HOW_TO_SAVE = (
 
 
 @dataclass(frozen=True)
-class DuckDbLocation(Location):
+class DuckDbLocation(FileLocation):
     path: str
 
     dialect = "duckdb"
@@ -38,9 +41,13 @@ class DuckDbLocation(Location):
     def paths(self) -> tuple[str, ...]:
         return (self.path,)
 
-    def query(self, sql: str) -> pd.DataFrame:
+    def query(self, sql: str, params: Params | None = None) -> pd.DataFrame:
         with self._connect() as connection:
-            return read_duckdb(connection, sql)
+            return read_duckdb(connection, sql, params)
+
+    def schema(self) -> Schema:
+        with self._connect() as connection:
+            return read_duckdb_schema(connection)
 
     @contextmanager
     def _connect(self) -> Iterator[Any]:
@@ -108,12 +115,3 @@ def _state_of(connection: Any) -> tuple[str | None, bool, bool]:
         path, is_read_only = rows[0]
         return path, is_read_only, False
     return path, is_read_only, first == second
-
-
-def read_duckdb(connection: Any, sql: str) -> pd.DataFrame:
-    from .tables import with_plain_values  # loads pandas, which is slow
-
-    connection.execute("begin transaction read only")
-    if any(statement.type.name == "TRANSACTION" for statement in connection.extract_statements(sql)):
-        raise QueryFailed("a query may only read, so it cannot begin or end a transaction")
-    return with_plain_values(connection.execute(sql).df())

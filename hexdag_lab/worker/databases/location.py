@@ -3,12 +3,17 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from typing import TYPE_CHECKING
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any
 
 from hexdag_lab.core.base.errors import HexdagError, Refused
 
 if TYPE_CHECKING:
     import pandas as pd
+
+    from .schema import Schema
+
+Params = Mapping[str, Any]  #: the values for the `:name`s of a query
 
 
 class QueryFailed(HexdagError):
@@ -34,7 +39,21 @@ class Location(ABC):
         return ()
 
     @abstractmethod
-    def query(self, sql: str) -> pd.DataFrame: ...
+    def query(self, sql: str, params: Params | None = None) -> pd.DataFrame:
+        """Run one statement. `params` come from `plain_params`; without them, the SQL goes as it is written."""
+
+    def schema(self) -> Schema:
+        from .server_schema import read_server_schema  # it imports this module
+
+        return read_server_schema(self)
+
+
+class FileLocation(Location):
+    """A database that is opened where the code runs. Its subclasses are dataclasses."""
+
+    def __getstate__(self) -> dict[str, Any]:
+        """Leave out the fields with their defaults, so that a new field changes no digest of a stored input."""
+        return {name: value for name, value in vars(self).items() if value != getattr(type(self), name, None)}
 
 
 def refusal(problem: str, fix: str) -> Refused:

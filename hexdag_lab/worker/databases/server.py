@@ -20,7 +20,8 @@ from hexdag_lab.pickling.stored_pickles import load_stored
 from hexdag_lab.worker.services import known_logins
 
 from . import postgresql
-from .location import Location, QueryFailed
+from .location import Location, Params, QueryFailed
+lazy from .parameters import bind, bind_for_postgresql
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -60,8 +61,8 @@ class ServerLocation(Location):
         port = f":{self.port}" if self.port else ""
         return f"{self.dialect}://{self.user}@{self.host}{port}/{self.database}"
 
-    def query(self, sql: str) -> pd.DataFrame:
-        return route.query(self, sql)
+    def query(self, sql: str, params: Params | None = None) -> pd.DataFrame:
+        return route.query(self, sql, params)
 
     @property
     def login(self) -> Login:
@@ -77,7 +78,8 @@ class ServerQuery:
 
     `deadline` is a time of `time.monotonic`."""
 
-    def __init__(self, server: ServerLocation, sql: str, deadline: float = inf) -> None:
+    def __init__(self, server: ServerLocation, sql: str, deadline: float = inf, params: Params | None = None) -> None:
+        self._params = params
         self._server, self._sql, self._deadline = server, sql, deadline
         self._is_cancelled = False
         self._login = server.login
@@ -87,16 +89,25 @@ class ServerQuery:
     def run(self) -> pd.DataFrame:
         from .tables import table_of  # loads pandas, which is slow
 
+        zone = ""
         with self._connected() as cursor:
             if self._server.dialect == postgresql.DIALECT:
                 settings = {**self._login.settings, "search_path": self._server.search_path}
-                fetch = postgresql.open_cursor(cursor, self._sql, settings, self._deadline)
-            else:
+                cursor.execute("select current_setting('TimeZone')")
+                zone = settings.get("TimeZone", cursor.fetchone()[0])
+                sql = self._sql if self._params is None else bind_for_postgresql(self._sql, self._params)
+                fetch = postgresql.open_cursor(cursor, sql, settings, self._deadline)
+            elif self._params is None:
                 cursor.execute(self._sql)
+                fetch = cursor.fetchmany
+            else:
+                paramstyle = self._engine.dialect.paramstyle
+                cursor.execute(*bind(self._sql, self._params, dialect=self._server.dialect, paramstyle=paramstyle))
                 fetch = cursor.fetchmany
             rows = _all_rows(partial(self._unless_cancelled, fetch))
             names = [column[0] for column in cursor.description]
-        return table_of(rows, names)
+            scales = [column[5] for column in cursor.description]
+        return table_of(rows, names, zone=zone, scales=scales)
 
     def _unless_cancelled(self, fetch: Callable[[int], Sequence[Any]], count: int) -> Sequence[Any]:
         if self._is_cancelled:  # between two statements, when the server had nothing to cancel
@@ -130,11 +141,15 @@ class ServerQuery:
                 self._connection = None
 
 
+def _run_here(server: ServerLocation, sql: str, params: Params | None) -> pd.DataFrame:
+    return ServerQuery(server, sql, params=params).run()
+
+
 class QueryRoute:
     """How this process reaches servers. A sandbox replaces `query`."""
 
     def __init__(self) -> None:
-        self.query: Callable[[ServerLocation, str], pd.DataFrame] = lambda server, sql: ServerQuery(server, sql).run()
+        self.query: Callable[[ServerLocation, str, Params | None], pd.DataFrame] = _run_here
 
 
 route = QueryRoute()

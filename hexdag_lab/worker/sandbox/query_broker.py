@@ -17,8 +17,9 @@ from typing import TYPE_CHECKING
 
 from hexdag_lab.model_calls.broker.line import BrokerLine, line_of
 from hexdag_lab.pickling.stored_pickles import load_stored
-from hexdag_lab.worker.databases.location import QueryFailed
+from hexdag_lab.worker.databases.location import Params, QueryFailed
 from hexdag_lab.worker.databases.server import ServerLocation, ServerQuery, ServerUnavailable, route
+lazy from hexdag_lab.worker.databases.parameters import params_from_text, params_to_text
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -71,7 +72,8 @@ class QueryBroker:
     def _answer(self, line: BrokerLine) -> None:
         request = line.receive_head()
         try:
-            data = pickle.dumps(self._run(str(request.get("server")), str(request.get("sql"))), protocol=5)
+            params = params_from_text(str(request.get("params")))
+            data = pickle.dumps(self._run(str(request.get("server")), str(request.get("sql")), params), protocol=5)
         except Exception as error:  # a driver may raise anything, as for a value that it cannot read
             if isinstance(error, ServerUnavailable):
                 self.outage = str(error)
@@ -79,10 +81,10 @@ class QueryBroker:
             return
         line.send({}, *(data[start : start + CHUNK] for start in range(0, len(data), CHUNK)), b"")
 
-    def _run(self, name: str, sql: str) -> pd.DataFrame:
+    def _run(self, name: str, sql: str, params: Params | None) -> pd.DataFrame:
         if name not in self._servers:
             raise QueryFailed("this task was not given that database")
-        query = ServerQuery(self._servers[name], sql, time.monotonic() + self._seconds)
+        query = ServerQuery(self._servers[name], sql, time.monotonic() + self._seconds, params)
         self._queries.add(query)
         try:
             return query.run()
@@ -99,12 +101,12 @@ def send_queries_through(door: socket.socket) -> None:
     route.query = partial(_ask_broker, door)
 
 
-def _ask_broker(door: socket.socket, server: ServerLocation, sql: str) -> pd.DataFrame:
+def _ask_broker(door: socket.socket, server: ServerLocation, sql: str, params: Params | None) -> pd.DataFrame:
     ours, theirs = socket.socketpair()
     with theirs:
         socket.send_fds(door, [b"q"], [theirs.fileno()])
     with closing(BrokerLine(ours)) as line:
-        line.send({"server": _name_of(server), "sql": sql})
+        line.send({"server": _name_of(server), "sql": sql, "params": params_to_text(params)})
         if "error" in (reply := line.receive_head()):
             raise QueryFailed(reply["error"])
         return load_stored(b"".join(iter(line.receive, b"")))
