@@ -103,6 +103,7 @@ from .study import experimenters
 from .study import study as study_api
 from .study.links import StudyLinks
 from .waiting import notice_look, told_left
+lazy from .connection.engines import give_engines
 
 if TYPE_CHECKING:
     from distributed import Client
@@ -382,6 +383,7 @@ class Lab:
             file,
             run_id=run_id,
             inputs=kept_inputs,
+            values=given,
             schedule=schedule,
             policy=policy,
             tool_policy=tool_policy,
@@ -457,7 +459,11 @@ class Lab:
             check_same_kind(state, kind, flag="dry_run=True", new_run=new_run)
         check_other_followers(connection, id_, is_dry_run=dry_run is not None)
         given = start.get("inputs")
-        inputs = None if given is None else live_inputs.LiveInputs(given, connection.shipping.keep_input)
+
+        def give(name: str, value: Any) -> None:  # `partial` would load the module for every run
+            give_engines(connection, id_, name, value)
+
+        inputs = None if given is None else live_inputs.LiveInputs(given, connection.shipping.keep_input, give)
         with live_goal.planning_after_cell(connection, id_, start.get("goal")):
             if exists:
                 self.attach(id_)
@@ -643,7 +649,8 @@ class Lab:
         """Start the queue's run. Return False if another process has made it in the meantime."""
         graph = with_current_code(dag)
         try:
-            self._start(graph, defining_file(dag), run_id=name, inputs=self._kept(inputs), queue=terms, **options)
+            kept = self._kept(inputs)
+            self._start(graph, defining_file(dag), run_id=name, inputs=kept, values=inputs, queue=terms, **options)
         except Refused as refused:
             if refused.rule != "run-exists":
                 raise
@@ -690,6 +697,7 @@ class Lab:
         done_when: Callable[..., Any] | None = None,
         dry_run: DryRun | None = None,
         queue: QueueTerms | None = None,
+        values: Mapping[str, Any] = FrozenDict(),
     ) -> str:
         shipping = self._connection.shipping
         self._connection.must_be_led("start a run")
@@ -715,6 +723,7 @@ class Lab:
             done_when=ship_done_when(shipping, done_when),
             dry_run=dry_run,
             queue=queue,
+            values=values,
         )
 
     def attach(self, run_id: str) -> Run:

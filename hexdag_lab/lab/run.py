@@ -1637,7 +1637,7 @@ class Run:
             state = source_change.state_after(state, new_inputs)
             if inputs and not source_change.readers_of(state, new_inputs.inputs):
                 warning = forks.inputs_without_effect(state, list(inputs), changed=list(new_inputs.inputs))
-        fork = Run(self._connection, runs.fork(self._connection, state, run_id))
+        fork = Run(self._connection, runs.fork(self._connection, state, run_id, inputs))
         if warning:
             warn_user(warning, UserWarning)
         if version is None and (text := forks.left_behind(state, fork.id)):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Iterable, Mapping
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from dataclasses import replace
 from typing import Any
 
@@ -65,6 +65,7 @@ from .dry_runs import check_may_start_real_run
 from .kernel import keep_app_globals
 from .repeated_runs import check_for_repeats
 from .run_index import GOING_ON, actions_of, checked_id, credits_of, free_id, lessons_of, summary_of
+lazy from .connection.engines import starting
 
 
 def start(
@@ -93,8 +94,12 @@ def start(
     done_when: DoneWhen | None = None,
     awaits_options: bool = False,
     inherited_rules: str | None = None,
+    values: Mapping[str, Any] = FrozenDict(),
+    parent: str = "",
 ) -> str:
     """Start a run of a shipped graph, and return its id.
+
+    `values` are the inputs as they were given, with their engines. A fork has the other engines of its `parent`.
 
     `done` has the results that the run begins with, and `known` says how they were made."""
     if dry_run is None:
@@ -170,7 +175,9 @@ def start(
         if queue is not None:
             pinning.pin_first(connection, id_, dag)
         try:
-            connection.command(id_, message)
+            has_server = any(ref.servers for ref in inputs.values())
+            with starting(connection, id_, inputs, values, parent) if has_server else nullcontext():
+                connection.command(id_, message)
             break
         except Refused as refused:
             if run_id is not None or refused.rule != "run-exists":  # otherwise another client took the name
@@ -201,8 +208,12 @@ def _after_deleted(connection: Connection, run_id: str) -> int:
     return deletion.fence
 
 
-def fork(connection: Connection, state: RunState, run_id: str | None) -> str:
-    """Start a run with the graph, inputs and finished results of a state, and return its id."""
+def fork(
+    connection: Connection, state: RunState, run_id: str | None, new_inputs: Mapping[str, Any] | None = None
+) -> str:
+    """Start a run with the graph, inputs and finished results of a state, and return its id.
+
+    `new_inputs` are the values that `change_of_inputs` has got for that state."""
     connection.must_be_led("start a run")
     parent = connection.feed(state.run).state
     done = {
@@ -218,6 +229,8 @@ def fork(connection: Connection, state: RunState, run_id: str | None) -> str:
         graph_for_fork(state, parent).numbered(1),
         run_id=run_id,
         inputs=old_inputs.restored_inputs(parent, state.inputs, "be forked from there"),
+        values=_by_key(state, new_inputs or {}),
+        parent=state.run,
         schedule=state.schedule,
         policy=state.policy,
         tool_policy=state.tool_policy,
@@ -254,6 +267,13 @@ def change_of_inputs(connection: Connection, state: RunState, inputs: Mapping[st
     changed = differing(state.inputs, {**state.inputs, **new_inputs})
     renewed = {key: ref for key, ref in new_inputs.items() if ref.servers or _has_new_files(connection, state, key)}
     return replace(Changeset.on(state.dag), inputs=FrozenDict({**changed, **renewed}))
+
+
+def _by_key(state: RunState, inputs: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the values of `change_of_inputs` by the keys of the run's inputs."""
+    keys_by_name = _input_keys(state)
+    names = sorted(inputs, key=lambda name: "." in str(name))
+    return {key: inputs[name] for name in names for key in keys_by_name[composed(str(name))]}
 
 
 def _has_new_files(connection: Connection, state: RunState, key: str) -> bool:

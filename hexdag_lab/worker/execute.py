@@ -73,12 +73,13 @@ from .process.timeout import RunningCall, call_with_timeout
 from .reporter.attempt_calls import AttemptCalls
 from .safepoint import AttemptMoved, SafePoints, driven
 from .services import WorkerServices as WorkerServices
-from .services import current_services, known_logins
+from .services import current_services, known_engine_sockets
 from .showing import SMALL_PREVIEW, Showing
 from .source import SourceText
 from .steps.dry_guards import guarding
 from .steps.scope import AttemptSteps, InputIds, StepScope, WouldListen, current_scope
 from .unnamed_code import offer_helpers
+lazy from .databases.routing import check_servers, with_routes
 
 
 class AttemptOutcome(NamedTuple):
@@ -191,7 +192,7 @@ class _Attempt:
         """Call the node, and report that it has succeeded, was skipped or is suspended. Errors are raised."""
         task, send = self._task, self._send
         try:
-            self._check_logins()
+            self._check_servers()
             success = self._load_and_call(code)
         except (Skip, WouldListen) as skip:  # `WouldListen`: it would wait for a message where none can come
             send(ms.Skipped(time.time(), task.node, task.fence, self._stopwatch.seconds(), str(skip)))
@@ -201,16 +202,12 @@ class _Attempt:
             return NOTHING
         return self._report_success(success)
 
-    def _check_logins(self) -> None:
-        """Suspend the attempt if an input is a database's server, and no process of its run has the connection."""
-        addresses = (address for given in self._task.inputs if given.kept for address in given.kept.servers)
-        address = next((address for address in addresses if address not in known_logins), None)
-        if address is None:
-            return
-        if self._services.gets_logins:
-            raise AttemptSuspended("", lacks_login=address)
-        problem = f"it cannot connect to {address}: no password goes into a sandbox, or to a cluster of your own"
-        raise NoRetry(SchemaError(f"{problem}; read the rows first and give that table, or use the default pool"))
+    def _check_servers(self) -> None:
+        """Suspend the attempt if an input is a database's server, and no process of its run has the engine."""
+        known_engine_sockets.update((each.path, each) for each in self._services.engine_sockets or ())
+        for given in self._task.inputs:
+            if given.kept is not None and given.kept.servers:
+                check_servers(_input_value(given, {}, self._services), self._task, self._services)
 
     def _load_and_call(self, code: bytes) -> _Success:
         """Load the node's code and inputs, call the node, and start the preview of its result.
@@ -447,7 +444,8 @@ def _input_value(node_input: Input, upstream: Mapping[str, AttemptOutcome], serv
         return _read_with_label(label, upstream[upstream_node].read)
     if stored_ref is None:
         raise SchemaError(f"{label} is missing in the data of this attempt; retry the node")
-    return _read_with_label(label, lambda: _read(stored_ref, services))
+    value = _read_with_label(label, lambda: _read(stored_ref, services))
+    return with_routes(value, node_input, services) if stored_ref.servers else value
 
 
 def _read_with_label(what: str, reading: Callable[[], Any]) -> Any:

@@ -10,7 +10,7 @@ from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.machine.messages import CallsReported
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.model_calls import Grants
-from hexdag_lab.core.runs.surroundings import Surroundings
+from hexdag_lab.core.runs.surroundings import EngineSocket, Surroundings
 from hexdag_lab.model_calls.recorder import Recorder
 from hexdag_lab.serialization.original import Original, UncopiedValue, original
 from hexdag_lab.worker.results.recent import Recent
@@ -63,11 +63,14 @@ class WorkerServices(NamedTuple):
     ask_directly: Callable[[str, CallsReported], Grants | None] | None = None  #: see `DirectLine.ask`
     wrap_link: Callable[[LabLink], LabLink] = lambda link: link  #: see `DryJob`
     surroundings: Surroundings | None = None  #: those of the user's program, if this worker has taken them
-    gets_logins: bool = True  #: False in a sandbox, and on a cluster that is not the lab's own
+    #: Those of the attempt's run. None in a sandbox, and on a cluster that is not the lab's own.
+    engine_sockets: tuple[EngineSocket, ...] | None = None
 
 
 #: Those of the running attempt, if its node computes. It starts sandboxes with them.
 current_services: ContextVar[WorkerServices] = ContextVar("hexdag_lab_services")
 
-#: How this process connects to database servers, as in `Surroundings.logins`.
-known_logins: dict[str, bytes] = {}
+#: That of this process, once it has been given an engine.
+own_engine_socket: list[EngineSocket] = []
+#: Those of all runs that this process has worked for, by path.
+known_engine_sockets: dict[str, EngineSocket] = {}

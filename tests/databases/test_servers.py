@@ -7,9 +7,9 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.views.model.finding import finding_of
-from hexdag_lab.worker.databases import engines, server
+from hexdag_lab.worker.databases import server_query
 from hexdag_lab.worker.databases.database import with_databases
-from hexdag_lab.worker.services import known_logins
+from hexdag_lab.worker.databases.given_engines import given_engines
 from tests.agents.llm.computing.kit import COMPUTES, add_analyst, python
 from tests.postgres import DRIVERS, PASSWORD, running_postgres
 from tests.runtime.kit import until
@@ -104,7 +104,7 @@ def test_too_many_rows_are_an_error_and_are_never_cut(postgres, shop, monkeypatc
     assert len(database.query("select generate_series(1, 1000000)")) == 1_000_000
     with pytest.raises(hx.HexdagError, match="more than 1,000,000 rows"):
         database.query("select generate_series(1, 1000001)")
-    monkeypatch.setattr(server, "MAX_BYTES", 10**6)
+    monkeypatch.setattr(server_query, "MAX_BYTES", 10**6)
     with pytest.raises(hx.HexdagError, match="filter or aggregate"):
         database.query("select repeat('x', 100000) from generate_series(1, 100)")
 
@@ -125,15 +125,12 @@ def test_an_account_that_could_do_harm_needs_the_owners_word(lab, serve, postgre
 
     postgres.execute(f"create role heir_{shop} login password '{PASSWORD}' noinherit in role admin")
     superuser = engine_for(postgres.url(shop, "admin"))
-    own_function = engine_for(postgres.url(shop), creator=lambda: psycopg.connect(plain_url))
     plain_url = postgres.url(shop).replace("+psycopg", "")
     other_kind = engine_for(postgres.url(shop))
     other_kind.dialect.name = "redshift"
     for engine in (superuser, hx.Database(superuser), engine_for(postgres.url(shop, f"heir_{shop}")), other_kind):
         with pytest.raises(hx.Refused, match=r"grant .* to reader.*hx.Database\(engine, read_only_account=True\)"):
             lab.start(goal="What is the total?", inputs={"shop": engine})
-    with pytest.raises(hx.Refused, match="creator="):
-        with_databases(own_function)
     with psycopg.connect(plain_url) as connection, pytest.raises(hx.Refused, match="create_engine"):
         with_databases(connection)
     run, _ = ask(lab, serve, hx.Database(superuser, read_only_account=True))
@@ -160,7 +157,7 @@ def test_a_query_that_never_ends_stops_with_its_try(lab, serve, postgres, shop):
 
 
 def test_a_server_that_hangs_is_refused_in_time(monkeypatch):
-    monkeypatch.setattr(engines, "CONNECT_SECONDS", 0.2)
+    monkeypatch.setattr(server_query, "CONNECT_SECONDS", 0.2)
     with socket.create_server(("127.0.0.1", 0)) as silent, pytest.raises(hx.Refused, match="has not answered"):
         with_databases(engine_for(f"postgresql+psycopg://clerk@127.0.0.1:{silent.getsockname()[1]}/shop"))
 
@@ -203,7 +200,7 @@ def test_its_cell_always_runs_the_answer_and_the_password_goes_nowhere(notebook,
     notebook.cells(team.first_cell(pool=pool), connect_cell(postgres, shop))
     notebook.cell(TOTAL, "total")
     everything = "repr([__import__('os').environ, vars(shop)])"
-    logins = "__import__('hexdag_lab.worker.services', fromlist=['_']).known_logins"
+    logins = "__import__('hexdag_lab.worker.services', fromlist=['_']).known_engine_sockets"
     notebook.cell(f"%%ask inside(shop)\nCompute <{everything} + str({logins})>", "inside")
     assert notebook.get(f"total.result({PATIENCE})") == 3
     inside = notebook.get(f"inside.result({PATIENCE})")
@@ -241,7 +238,7 @@ def test_without_the_connection_results_stay_and_a_node_waits_for_it(
     with hx.Lab(pool="inline") as first:
         run, model = ask(first, serve, engine_for(postgres.url(shop)))
         run.wait(PATIENCE)
-    known_logins.clear()  # as in a new process
+    given_engines.__init__()  # as in a new process
     postgres.execute(MORE, shop)
     with hx.Lab(pool=pool) as second:
         second.add_agent(hx.LLMAgent("analyst", model="scripted", url=model.url, python=True))

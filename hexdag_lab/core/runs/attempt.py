@@ -35,6 +35,7 @@ class Input(NamedTuple):
     up: str
     fence: int
     kept: ValueRef | None = None
+    key: str = ""  #: of an input of the run: its name there
 
     @property
     def from_pool(self) -> bool:

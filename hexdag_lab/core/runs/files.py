@@ -41,6 +41,7 @@ class Files:
         home: The lab's folder at that time. If it is elsewhere now, the project was moved.
         ran_at: When an answer has read what cannot be watched, such as the clock, in unix seconds; else 0.
         variables: The environment variables that its code names, each with its `pinned.variable_digest`.
+        filtered_tables: The tables of servers that an answer has read, and of which row security shows only some rows.
     """
 
     stamps: tuple[Stamp, ...] = ()
@@ -49,6 +50,7 @@ class Files:
     home: str = ""
     ran_at: float = 0.0
     variables: tuple[tuple[str, str], ...] = ()
+    filtered_tables: tuple[str, ...] = ()
 
     @property
     def paths(self) -> tuple[str, ...]:

@@ -114,7 +114,7 @@ def with_secrets_of(pinned: Surroundings, now: Surroundings) -> Surroundings:
             settings.setdefault(library, {})[name] = values[name]
 
     kept = replace(pinned, environment=environment, assigned=tuple(assigned.values()), settings=settings)
-    kept = replace(kept, logins=now.logins)
+    kept = replace(kept, engine_sockets=now.engine_sockets)
     if (pinned.host, pinned.python) != (now.host, now.python):  # its folders are those of another installation
         return replace(kept, directory=now.directory, path=now.path, host=now.host, python=now.python)
     return replace(kept, path=tuple(dict.fromkeys((*pinned.path, *now.path))))

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from hashlib import sha256
+from typing import NamedTuple
 
 from hexdag_lab.core.base.codec import record
 from hexdag_lab.core.base.wording import first_few
@@ -16,6 +17,14 @@ from .settings import AssignedSetting, SettingPlace
 
 MOST_NAMES = 5  #: that one sentence lists
 NOT_COPIED = b""  #: in place of the pickle of a setting that has none
+
+
+class EngineSocket(NamedTuple):
+    """The Unix socket on which a process answers queries with the engines that it has been given."""
+
+    path: str
+    token: str
+    scope: str = ""  #: the lab and the run whose surroundings have it; see `Route`
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,7 +43,7 @@ class Surroundings:
         assigned: What the program has assigned on anything imported.
         modules: The files of the user's modules that a version of a queue holds; None for any other run.
         defaults: For such a version, hashes of its libraries' plain variables. To assign one of those is no change.
-        logins: How to connect to the database servers that the program has given, by address. Each is a pickle.
+        engine_sockets: Where the processes that have given engines to the run answer its queries.
     """
 
     directory: str
@@ -48,7 +57,7 @@ class Surroundings:
     assigned: tuple[AssignedSetting, ...] = field(default=(), repr=False)
     modules: bytes | None = field(default=None, repr=False)
     defaults: frozenset[str] = field(default=frozenset(), repr=False)
-    logins: Mapping[str, bytes] = field(default_factory=dict, repr=False)
+    engine_sockets: tuple[EngineSocket, ...] = field(default=(), repr=False)
 
     def described(self, imports: Iterable[str] = ()) -> WorkerSurroundings:
         """Return what is needed to compare these surroundings with others. `imports`: a node's own modules."""
@@ -91,7 +100,10 @@ class Surroundings:
 
 def with_all_fields(stored: Surroundings) -> Surroundings:
     """Give the default to each field that did not exist when some surroundings were pickled."""
-    return Surroundings(**{name: getattr(stored, name) for name in Surroundings.__slots__ if hasattr(stored, name)})
+    fields = {name: getattr(stored, name) for name in Surroundings.__slots__ if hasattr(stored, name)}
+    if not isinstance(fields.get("engine_sockets", ()), tuple):  # 0.12 has stored passwords in that place
+        del fields["engine_sockets"]
+    return Surroundings(**fields)
 
 
 @record

@@ -22,7 +22,7 @@ class ValueRef(NamedTuple):
              Of a poll: see `core.machine.queues.listing`
     fields   of a pickle in a queue, or of a tool: what readers are shown of it, see `serialization.shown_fields`
     unordered  of an answer's result: a digest that ignores the order of its rows, see `serialization.row_order`
-    is_database  of an input: it is or holds an `hx.Database`;  servers  the addresses of those that are on servers
+    is_database  of an input: it is or holds an `hx.Database`;  servers  the keys of those that are on servers
     """
 
     codec: str

@@ -20,14 +20,14 @@ from typing import Any, Protocol, TypeVar
 
 from hexdag_lab.core.base.errors import HexdagError, StoreUnavailable
 from hexdag_lab.core.machine.questions.questions import awaited_servers
-from hexdag_lab.core.runs.surroundings import RunNotice, Surroundings
+from hexdag_lab.core.runs.surroundings import EngineSocket, RunNotice, Surroundings
 from hexdag_lab.lab.kernel import current_shell
 from hexdag_lab.ports import CommitRefused, Store
 from hexdag_lab.runtime.artifacts.stored_surroundings import Holder, holder_of, notices_for
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.journal.hmac_key import HmacKey
 from hexdag_lab.runtime.stores import owner_id
-from hexdag_lab.worker.services import known_logins
+from hexdag_lab.worker.services import own_engine_socket
 from hexdag_lab.worker.surroundings.context_models import context_notices
 from hexdag_lab.worker.surroundings.process import here
 from hexdag_lab.worker.surroundings.settings import remember_main_thread
@@ -35,6 +35,7 @@ from hexdag_lab.worker.surroundings.settings import remember_main_thread
 from .client import LabClient
 from .held_runs import HeldRuns
 from .storage import DiskNotice
+lazy from .engines import scope_of, serves_awaited
 
 T = TypeVar("T")
 
@@ -76,7 +77,7 @@ class SharedSurroundings:
     def hold(self, run: str, *, take_over: bool = False) -> bool:
         """Share the current surroundings with a run, unless another live process holds it. Returns whether it did."""
         self._runs.add(run)
-        wanted = here()
+        wanted = replace(here(), engine_sockets=self._own_sockets(run))
         shared = self._in_store(partial(self._share, run, wanted, take_over))
         if shared is not None and replace(shared, assigned=wanted.assigned) != wanted:
             names = sorted(wanted.environment.keys() - shared.environment.keys())
@@ -175,20 +176,30 @@ class SharedSurroundings:
                 for run, _ in now.items() - seen.items():
                     await self._fetch(run, store)
                 seen = now
-                await self._share_awaited_logins(store)
+                await self._share_engine_socket(store)
             if self._pending and self._events is None:
                 try:
                     await asyncio.to_thread(self.show)
                 except Warning as warning:  # a filter has made it an error, and there is no caller to raise it to
                     _log.warning("%s", warning)
 
-    async def _share_awaited_logins(self, store: Store) -> None:
-        """Give a run the login for which a node waits, as soon as this process has it."""
+    def _own_sockets(self, run: str) -> tuple[EngineSocket, ...]:
+        return tuple(each._replace(scope=scope_of(self._hmac_key, run)) for each in own_engine_socket)
+
+    async def _share_engine_socket(self, store: Store) -> None:
+        """Tell a run where this process answers queries, once it has an engine for which a node waits.
+
+        The run may be another process's, whose other surroundings then stay."""
         for run, state in list(self._held.states().items()):
-            if run in self._runs and known_logins and known_logins.keys() & awaited_servers(state):
-                holder, _ = await holder_of(store, run, self._hmac_key)
-                if holder is not None and holder.process == self._process:
-                    await self._share(run, replace(holder.surroundings, logins=dict(known_logins)), False, store)
+            if not (own_engine_socket and awaited_servers(state) and serves_awaited(self._hmac_key, state)):
+                continue
+            holder, revision = await holder_of(store, run, self._hmac_key)
+            (own,) = self._own_sockets(run)
+            if holder is not None and own not in holder.surroundings.engine_sockets:
+                sockets = (*holder.surroundings.engine_sockets, own)
+                holder = holder._replace(surroundings=replace(holder.surroundings, engine_sockets=sockets))
+                key = store_schema.surroundings(run)
+                await store.commit({key: revision}, {key: holder.encrypted(run, self._hmac_key)})
 
     def close(self) -> None:
         """Stop listening to the cells of a notebook."""

@@ -28,6 +28,7 @@ from hexdag_lab.lab.connection.connection import Connection
 from hexdag_lab.lab.pull.notebook_json import cells_of
 from hexdag_lab.lab.run_index import checked_id
 from hexdag_lab.runtime.journal import store_schema
+lazy from hexdag_lab.lab.connection.engines import give_engines, inherit_engines
 
 from .copied_answers import NewQuestion, copied_answer
 from .defining_file import this_notebook
@@ -37,7 +38,7 @@ from .headless import HEADLESS
 from .live_graph import REPEAT_AT_ONCE, LiveGraph, graphs_of, only_questions_error
 from .own_run import own_run
 from .question_values import TakenValue, kept_value, take_value
-from .questions import AnsweringRun, AskedQuestion, pass_down, present_inputs, questions_in
+from .questions import AnsweringRun, AskedQuestion, pass_down, present_inputs, questions_below, questions_in
 
 if TYPE_CHECKING:
     from IPython.core.interactiveshell import InteractiveShell
@@ -142,6 +143,7 @@ def submit(question: Draft, graph: LiveGraph, run: AnsweringRun) -> None:
     for key, value in question.values.items():
         inputs[key] = value if isinstance(value, ValueRef) else kept_value(shipping, state, spec.name, value)
     if any(value.servers for value in inputs.values()):  # a new kernel has the same input, and a node may wait for it
+        _bind_engines(run._connection, graph, question, inputs)
         run._connection.surroundings.update(state.run)
     copy = copied_answer(run._connection, NewQuestion(spec, inputs, state, graph.notebook))
     asked = AskedQuestion(spec, question.names, inputs, run, state.version, copy)
@@ -151,6 +153,21 @@ def submit(question: Draft, graph: LiveGraph, run: AnsweringRun) -> None:
     graph.update()
     if spec.name not in graph.sync.behind:  # else the agent would check what the cell is about to replace
         rules.check_answers(run._connection, run.id, [spec.name])
+
+
+def _bind_engines(connection: Connection, graph: LiveGraph, question: Draft, inputs: Mapping[str, ValueRef]) -> None:
+    """Bind a question's engines to its inputs. Like tables, they pass to follow-ups, and through three dots."""
+    spec, run_id = question.spec, graph.run_id
+    follow_ups = questions_below(graph.feed.state, graph.questions, spec.name)
+    for key, value in question.values.items():
+        parameter = key.partition(".")[2]
+        if not inputs[key].servers:
+            continue
+        if isinstance(value, TakenValue):
+            heirs = [f"{name}.{parameter}" for name in follow_ups]
+            give_engines(connection, run_id, key, value.value, heirs)
+        else:
+            inherit_engines(connection, run_id, key, [f"{node}.{parameter}" for node in spec.inputs.values()])
 
 
 def _check_name(shell: InteractiveShell, name: str, names: Sequence[str], text: str) -> None:

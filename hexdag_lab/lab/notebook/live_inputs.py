@@ -32,9 +32,14 @@ class LiveInputs:
         changed: The inputs that were changed in place.
     """
 
-    def __init__(self, given: Mapping[str, Any], keep: Callable[[Any], ValueRef]) -> None:
-        self._given, self._keep = given, keep
-        self.kept = FrozenDict({composed(name): keep(value) for name, value in given.items()})
+    def __init__(
+        self,
+        given: Mapping[str, Any],
+        keep: Callable[[Any], ValueRef],
+        give_engines: Callable[[str, Any], None] = lambda name, value: None,
+    ) -> None:
+        self._given, self._keep_value, self._give_engines = given, keep, give_engines
+        self.kept = FrozenDict({composed(name): self._keep(name, value) for name, value in given.items()})
         self.changed: set[str] = set()
         self._seen = {composed(name): (value, _input_digest(value)) for name, value in given.items()}
         self._running, self._words = set[str](), set[str]()  # of the running cell; of all cells since the last update
@@ -64,7 +69,8 @@ class LiveInputs:
             old, before = self._seen.get(name, (None, b""))
             is_same = bool(before) and old is value and self.kept[name].size > LARGE and id(value) not in named
             seen[name] = value, before if is_same else _input_digest(value, before)
-            kept[name] = self.kept[name] if seen[name][1] == before else self._stored(name, value)
+            is_new_engine = name in self.kept and bool(self.kept[name].servers) and old is not value
+            kept[name] = self.kept[name] if seen[name][1] == before and not is_new_engine else self._stored(name, value)
         self.changed |= {name for name in {*kept, *self.kept} if kept.get(name) != self.kept.get(name)}
         self.kept, self._seen, self._words = FrozenDict(kept), seen, set(self._running)
         return self.kept
@@ -95,9 +101,15 @@ class LiveInputs:
             if name in taken(entry, state.inputs)
         }
 
+    def _keep(self, name: str, value: Any) -> ValueRef:
+        kept = self._keep_value(value)
+        if kept.servers:
+            self._give_engines(composed(name), value)
+        return kept
+
     def _stored(self, name: str, value: Any) -> ValueRef:
         try:
-            return self._keep(value)
+            return self._keep(name, value)
         except SchemaError as error:
             raise SchemaError(f"the input {name} has changed: {error}") from error
 
@@ -105,7 +117,7 @@ class LiveInputs:
 def _input_digest(value: Any, before: bytes = b"") -> bytes:
     """A connection counts as its database. While it is closed or in a transaction, the run keeps what it has."""
     try:
-        return value_digest(with_databases(value))
+        return value_digest(with_databases(value, checks_again=False))
     except Refused:
         return before
 

@@ -249,7 +249,7 @@ def pass_down(state: RunState, asked: Mapping[str, AskedQuestion], question: Ask
     changes = _changed_variables(question, old_inputs)
     if not changes:
         return
-    for name in _questions_below(state, asked, question.name):
+    for name in questions_below(state, asked, question.name):
         follow_up = asked[name]
         inputs = present_inputs(state, follow_up)
         if inherited := _inherited_inputs(follow_up.spec, inputs, changes):
@@ -257,7 +257,7 @@ def pass_down(state: RunState, asked: Mapping[str, AskedQuestion], question: Ask
             follow_up._version = state.version
 
 
-def _questions_below(state: RunState, asked: Mapping[str, AskedQuestion], name: str) -> set[str]:
+def questions_below(state: RunState, asked: Mapping[str, AskedQuestion], name: str) -> set[str]:
     """Return the `asked` questions that build on a node. One that waits for its vote is not in the graph yet."""
     followers = set[str]()
     latest = {name}

@@ -37,6 +37,8 @@ from hexdag_lab.lab.notebook.live_graph import edit_status
 from hexdag_lab.lab.notebook.live_inputs import value_digest
 from hexdag_lab.lab.proposal import ProposalHandle, submit
 from hexdag_lab.lab.source_change import stored_functions
+lazy from hexdag_lab.lab.connection.engines import give_engines
+lazy from hexdag_lab.worker.databases.database import with_databases
 
 
 class CellStatus(NamedTuple):
@@ -138,7 +140,10 @@ def _is_turned_down(proposal: Proposal, last: LastCall) -> bool:
 
 def _keep(connection: Connection, state: RunState, own: list[Proposal], name: str, value: Any) -> ValueRef:
     """Store an input, or find an equal one. The pickle of an unchanged set differs after a restart."""
-    kept = connection.shipping.keep(value)
+    kept = connection.shipping.keep_input(value)
+    if kept.servers:
+        give_engines(connection, state.run, name, value)
+    value = with_databases(value, checks_again=False) if kept.is_database else value
     earlier = [version.inputs.get(name) for version in reversed(state.versions)]
     earlier += [proposal.changeset.inputs.get(name) for proposal in own]
     if kept in earlier:

@@ -486,8 +486,8 @@ class Shipping:
 
         value = with_databases(value)
         databases = [leaf for leaf in data_values.leaves_of(value) if isinstance(leaf, Database)]
-        addresses = sorted({server.address for server in servers_among(databases)})
-        return self.keep(value)._replace(is_database=bool(databases), servers=tuple(addresses))
+        keys = sorted({server.key for server in servers_among(databases)})
+        return self.keep(value)._replace(is_database=bool(databases), servers=tuple(keys))
 
     def seal(self, ref: ValueRef) -> ValueRef:
         """Sign a value from one of the lab's workers."""

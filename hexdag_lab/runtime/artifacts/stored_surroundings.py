@@ -32,6 +32,8 @@ from hexdag_lab.ports import Pool, Store, Surrounding
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.journal.hmac_key import HmacKey
 from hexdag_lab.worker.files.stamps import working_directory
+lazy from hexdag_lab.worker.databases.engine_socket import serving_socket
+lazy from hexdag_lab.worker.databases.server import Route
 
 from .moved_project import ProjectMoves, is_gone, read_moved_code, store_files
 from .pins import modules_of, read_pins
@@ -210,9 +212,12 @@ class RunSurroundings:
             directory = working_directory() if os.access(".hexdag", os.F_OK) else ""
         return ProjectMoves(files, first, directory, now.environment)
 
-    def has_login(self, run: str, address: str) -> bool:
-        """Whether a run's workers now get the login of a database's server."""
-        return run in self._latest and address in self._latest[run].logins
+    async def has_engine(self, run: str, route: str) -> bool:
+        """Whether a process now answers the queries for which a node of a run waits."""
+        sockets = self._latest[run].engine_sockets if run in self._latest else ()
+        if not sockets:
+            return False
+        return await asyncio.to_thread(serving_socket, sockets, Route.named(route, sockets[0].scope)) is not None
 
     def directory(self, run: str) -> str:
         """Return the working directory of a run on this machine; empty if it has none."""

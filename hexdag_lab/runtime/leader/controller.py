@@ -201,7 +201,7 @@ class Controller:
             for run, state in list(self._runs.live.items()):
                 for address in awaited_servers(state):
                     await self._surroundings.update(run)
-                    if self._surroundings.has_login(run, address):
+                    if await self._surroundings.has_engine(run, address):
                         self.put(run, ms.LoginGiven(time.time(), address))
 
     async def _keep_adapting(self, pool: Adapting) -> None:

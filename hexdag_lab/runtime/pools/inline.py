@@ -53,7 +53,6 @@ from hexdag_lab.worker.process.slots import SlotClaim, Slots, function_of
 from hexdag_lab.worker.process.withdrawal import Withdrawal
 from hexdag_lab.worker.safepoint import Answers
 from hexdag_lab.worker.sandbox import confine
-from hexdag_lab.worker.services import known_logins
 from hexdag_lab.worker.surroundings import in_process
 from hexdag_lab.worker.surroundings.attempt import execute_watched
 from hexdag_lab.worker.surroundings.process import here
@@ -153,7 +152,6 @@ class InlinePool:
             return
         is_from_this_process = (surroundings.host, surroundings.pid) == (socket.gethostname(), os.getpid())
         if not is_from_this_process:
-            known_logins.update(surroundings.logins)
             actual = here(of_main_thread=False)  # the settings that the pool's threads have
         elif surroundings.settings.get("sklearn"):
             # The pool's threads share this process's settings, except scikit-learn's, which are per thread.
@@ -356,6 +354,8 @@ class InlinePool:
             surroundings = self._surroundings.get(task.run)
             is_wanted = partial(self._is_wanted, attempt)
             return execute_confined(task, code, send, services, surroundings=surroundings, wanted=is_wanted)
+        shared = self._surroundings.get(task.run)
+        services = services._replace(engine_sockets=() if shared is None else shared.engine_sockets)
         settings_key = key_for(task, self._surroundings)
         if settings_key != task.run:  # the task's version of a queue has settings of its own
             return in_process.execute_pinned(task, code, upstream, send, services, self._surroundings[settings_key])

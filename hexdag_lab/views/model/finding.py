@@ -31,6 +31,7 @@ from hexdag_lab.core.machine.steps.record import StepEntry
 from hexdag_lab.core.machine.trials.checks import checkers_of
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.runs.computation import TRY_NAMES
+from hexdag_lab.core.runs.files import Files
 from hexdag_lab.core.runs.plan import why_no_note
 from hexdag_lab.core.runs.run import NodeRecord, NodeState, Tried
 from hexdag_lab.core.votes.ballot import Ballot, Choice
@@ -197,9 +198,16 @@ def _present_finding(view: RunView, node: str) -> NodeFinding:
     is_computed = spec.answer is not None and spec.answer_code and not spec.answer.reads_no_input and not rec.set_by
     if is_computed and rec.files is not None and not cause and not finding["stale_words"]:
         finding["byline"][-1] += ON_PRESENT_DATA
+    finding["cautions"] += _describe_filtered(rec.files, is_hidden=finding["is_hidden"])
     if rec.files is not None and rec.files.ran_at:  # it has read the clock
         finding["byline"][-1] += time.strftime(" · ran on %Y-%m-%d at %H:%M:%S %Z", time.localtime(rec.files.ran_at))
     return finding
+
+
+def _describe_filtered(files: Files | None, *, is_hidden: bool) -> list[str]:
+    if files is None or not files.filtered_tables or is_hidden:
+        return []
+    return [f"Row security may hide rows of {listed(files.filtered_tables)} from this account."]
 
 
 def proposed_finding(view: RunView, proposal: str) -> NodeFinding:

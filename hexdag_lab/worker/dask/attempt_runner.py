@@ -22,7 +22,6 @@ from hexdag_lab.worker.context import SendMessage
 from hexdag_lab.worker.execute import NOTHING, AttemptOutcome, WorkerServices
 from hexdag_lab.worker.process.slots import POLL_INTERVAL, SlotClaim, function_of
 from hexdag_lab.worker.process.withdrawal import Withdrawal
-from hexdag_lab.worker.services import known_logins
 from hexdag_lab.worker.steps.dry_guards import only_runs_nodes
 from hexdag_lab.worker.surroundings import applied as applied_settings
 from hexdag_lab.worker.surroundings.attempt import execute_watched
@@ -209,9 +208,7 @@ class AttemptRunner:
         files = modules_in(code)
         wanted = self._wanted(surroundings)
         if self._folder and surroundings.startswith(FILE_PREFIX):  # also on a worker with several threads
-            known_logins.update(saved(self._folder, surroundings).logins)
-        else:
-            world = world._replace(gets_logins=False)
+            world = world._replace(engine_sockets=saved(self._folder, surroundings).engine_sockets)
         held = self._held_modules(surroundings)
         if held is not None:  # code that two versions have in common must not share what it has imported
             scope = f"{scope}/{surroundings}"

@@ -1,123 +1,185 @@
-"""Finds out where an engine of SQLAlchemy leads, and how it logs in. Only the user's own process does this."""
+"""Checks an engine or a `Connection` of SQLAlchemy: a new connection must be like the user's, and safe for agents."""
 
 from __future__ import annotations
 
-import pickle
-from concurrent.futures import Future
-from contextlib import closing
+import os
+from collections.abc import Iterator
+from contextlib import ExitStack, closing, suppress
+from contextvars import copy_context
 from dataclasses import replace
-from threading import Thread
-from typing import Any, NamedTuple
+from functools import lru_cache
+from typing import Any
 from weakref import WeakKeyDictionary
 
 from hexdag_lab.core.base.errors import Refused
-from hexdag_lab.worker.services import known_logins
+from hexdag_lab.core.base.secrets import is_secret_name
+from hexdag_lab.core.base.wording import listed
 
-from . import postgresql
 from .location import refusal
-from .server import CONNECT_SECONDS, Login, ServerLocation, first_lines
+from .mysql import MySql
+from .postgresql import PostgreSql
+from .server import ServerLocation, short_digest
+from .server_kind import TEMPORARY_TABLES, UNCOMMITTED_WRITES, ServerKind, Session
+from .server_query import GivenEngine, first_lines, in_time, own_connection
 
-#: The driver gets these from SQLAlchemy, or they would change how a query runs, or what its rows are.
-_OWN_ARGUMENTS = frozenset({"context", "autocommit", "cursor_factory", "row_factory"})
-_VOUCH = "If you are sure that this account cannot write, give hx.Database(engine, read_only_account=True)"
-_POSTGRESQL_ACCOUNT = "create role reader login password '…'; grant pg_read_all_data to reader"
+_KINDS: dict[str, ServerKind] = {"postgresql": PostgreSql(), "mysql": MySql(), "mariadb": MySql()}
+_SHARED_POOLS = ("StaticPool", "SingletonThreadPool", "AssertionPool")
+_POSTGRESQL_ACCOUNT = (
+    "create role reader login password '…'; grant usage on schema public to reader; "
+    "grant select on all tables in schema public to reader"
+)
 
-
-class _Account(NamedTuple):
-    server: ServerLocation
-    login: Login
-    powerful_roles: list[str]
-
-
-_accounts: WeakKeyDictionary[Any, _Account] = WeakKeyDictionary()  # by engine; a live run asks after every cell
-_vouched_for: set[str] = set()  # addresses
+_sessions: WeakKeyDictionary[Any, Session | None] = WeakKeyDictionary()  # by engine, as it was last given
 
 
-def locate_server(engine: Any, *, read_only_account: bool, for_agents: bool) -> ServerLocation:
-    """Return an engine's server, and keep its login for this process and its runs."""
-    dialect = engine.dialect.name
-    if for_agents and not read_only_account and dialect != postgresql.DIALECT:
-        problem = f"only on PostgreSQL can the lab keep a query from writing, and this server is {dialect}"
+def check_engine(connectable: Any, *, read_only_account: bool, checks_again: bool = True) -> GivenEngine:
+    """Return an engine or a `Connection` as queries need it, or raise `Refused`.
+
+    Without `checks_again`, the server is only asked about an engine that is new."""
+    engine = connectable.engine
+    kind = _KINDS.get(engine.dialect.name, ServerKind())
+    if checks_again or engine not in _sessions:
+        _sessions[engine] = _checked_session(connectable, kind)
+    session = _sessions[engine]
+    is_limited = read_only_account or (kind.is_guarded and session is not None and not session.power)
+    return GivenEngine(engine, kind, _server_of(engine, kind, session), session, is_limited, copy_context())
+
+
+def check_for_agents(given: GivenEngine) -> None:
+    """Raise `Refused` if a query could do harm, and the owner has not vouched for the account."""
+    if given.is_limited:
+        return
+    server = given.server
+    call = f"hx.Database.from_environment({server.variable!r}" if server.variable else "hx.Database(engine"
+    vouch = f"If you are sure that this account cannot write, give {call}, read_only_account=True)"
+    if given.session is None or not given.kind.is_guarded:
+        problem = f"only on PostgreSQL can the lab keep a query from writing, and this server is {server.dialect}"
         fix = "connect with an account that may only read, as after `grant select on shop.* to reader`"
-        raise refusal(problem, f"{fix}. {_VOUCH}")
-    server, login, powerful_roles = account = _accounts.get(engine) or _account_of(engine)
-    if for_agents and not read_only_account and powerful_roles:
-        raise _too_powerful(server, powerful_roles[0])
-    _accounts[engine] = account
-    if read_only_account:
-        _vouched_for.add(server.address)
-    is_limited = login.is_limited or server.address in _vouched_for
-    known_logins[server.address] = pickle.dumps(replace(login, is_limited=is_limited))
-    return server
+        raise refusal(problem, f"{fix}. {vouch}")
+    problem = f"{server.user} {given.session.power}, so its queries could do harm even in a read-only transaction"
+    raise refusal(problem, f"make a reading account with `{_POSTGRESQL_ACCOUNT}`, and connect with that. {vouch}")
 
 
-def _too_powerful(server: ServerLocation, role: str) -> Refused:
-    power = "is a superuser" if role == server.user else f"has the powers of {role}, like a superuser"
-    problem = f"{server.user} {power}, so its queries could do harm even in a read-only transaction"
-    return refusal(problem, f"make a reading account with `{_POSTGRESQL_ACCOUNT}`, and connect with that. {_VOUCH}")
+def engine_from_environment(variable: str, *, read_only_account: bool, checks_again: bool = True) -> GivenEngine:
+    """Return this process's engine for the URL in a variable, or raise `Refused`."""
+    if not os.environ.get(variable):
+        fix = "set it to the database's URL, as in postgresql+psycopg://reader:…@host/shop"
+        raise refusal(f"the environment variable {variable} is not set", fix)
+    engine = _engine_for(variable, os.environ[variable])
+    given = check_engine(engine, read_only_account=read_only_account, checks_again=checks_again)
+    return given._replace(server=replace(given.server, variable=variable, is_vouched_for=read_only_account))
 
 
-def _account_of(engine: Any) -> _Account:
-    url, dialect = engine.url, engine.dialect
-    arguments, session = _try_to_connect(engine)
-    _, from_url = dialect.create_connect_args(url)
-    extra = {name: value for name, value in arguments.items() if from_url.get(name) != value}
-    extra = {name: value for name, value in extra.items() if name not in _OWN_ARGUMENTS}
+@lru_cache(maxsize=16)
+def _engine_for(variable: str, url: str) -> Any:
     try:
-        pickle.dumps(extra)
-    except Exception:  # pickling runs any class's own code
-        problem = f"the engine's connect_args ({', '.join(extra)}) cannot be sent to a worker"
-        raise refusal(problem, "give them as texts and numbers, such as the path of a certificate") from None
+        import sqlalchemy  # the user's own package
 
-    text = url.render_as_string(hide_password=False)
-    host = str(arguments.get("host") or url.host or "")
-    port = str(arguments.get("port") or url.port or "")
+        engine = sqlalchemy.create_engine(url, poolclass=sqlalchemy.NullPool)
+    except ImportError as error:
+        raise refusal(f"{variable} needs the package {error.name}", "install it where the workers run") from None
+    except Exception:  # its message may quote the password
+        fix = "write it like postgresql+psycopg://reader:…@host/shop"
+        raise refusal(f"{variable} has no URL that SQLAlchemy can use", fix) from None
+    if engine.dialect.name in ("sqlite", "duckdb"):
+        raise refusal(f"{variable} names a file, and no server", "give a connection to that file itself")
+    return engine
+
+
+def _server_of(engine: Any, kind: ServerKind, session: Session | None) -> ServerLocation:
+    url = engine.url
+    host = url.host or str(url.query.get("host", ""))
+    port = str(url.port or url.query.get("port", ""))
+    if session is None:  # as on Snowflake, the URL may still name a role
+        options = sorted(item for item in url.query.items() if not is_secret_name(item[0]))
+        server = ServerLocation(engine.dialect.name, host, port, url.database or "", url.username or "")
+        return replace(server, settings=short_digest(options))
+    host, port = host or session.host, port or session.port or kind.default_port
+    server = ServerLocation(engine.dialect.name, host, port, session.database, session.user)
+    return replace(server, settings=short_digest(session.chosen_settings()))
+
+
+def _checked_session(connectable: Any, kind: ServerKind) -> Session | None:
+    """Return what a new connection is like. Raise `Refused` if the user's own differs from that."""
+    engine = connectable.engine
+    if type(engine.pool).__name__ in _SHARED_POOLS:
+        problem = "this engine's pool shares one connection, and a query needs one of its own"
+        raise refusal(problem, "make the engine without poolclass=")
+    try:
+        session = in_time(lambda: _new_session(engine, kind))
+    except Refused:
+        raise
+    except Exception as error:  # each driver has its own
+        if connectable is engine and engine in _sessions:  # the run may start, and use the server once it is back
+            return _sessions[engine]
+        where = engine.url.set(query={}).render_as_string(hide_password=True).replace(":***@", "@")
+        fix = "check the server and the engine's URL"
+        raise refusal(f"cannot connect to {where}: {first_lines(error)}", fix) from None
+
+    is_connection = connectable is not engine and not connectable.closed
     if session is None:
-        user = str(arguments.get("user") or url.username or "")
-        database = str(arguments.get("database") or url.database or "")
-        return _Account(ServerLocation(dialect.name, host, port, database, user), Login(text, extra, {}, False), [])
-    server = ServerLocation(dialect.name, host, port or "5432", session.database, session.user, session.search_path)
-    login = Login(text, extra, session.settings, is_limited=not session.powerful_roles)
-    return _Account(server, login, session.powerful_roles)
+        if is_connection:
+            raise refusal("the lab cannot see what was set on this Connection", "give its engine")
+        return None
+    own_sessions = (
+        [_session_of(connectable, kind, session)] if is_connection else _pooled_sessions(engine, kind, session)
+    )
+    if differences := {name: None for own in own_sessions for name in own.differences(session)}:
+        raise _unlike_new(list(differences), kind, is_connection=is_connection)
+    return session
 
 
-def _try_to_connect(engine: Any) -> tuple[dict[str, Any], postgresql.Session | None]:
-    """Connect once, beside the engine's own pool. Return the arguments that the driver has got, and the session."""
-    from sqlalchemy import event  # the user's own package
+def _new_session(engine: Any, kind: ServerKind) -> Session | None:
+    if engine not in _sessions:
+        _check_creator(engine.pool)
+    with own_connection(engine) as connection:
+        return kind.session_of(connection)
 
-    calls: list[dict[str, Any]] = []
-    session: Future[postgresql.Session | None] = Future()
 
-    def note_arguments(dialect: Any, record: Any, positional: Any, arguments: dict[str, Any]) -> None:
-        calls.append(dict(arguments))
+def _check_creator(pool: Any) -> None:
+    """Refuse a `creator=` that always returns the user's own connection, before a pool has reset or closed that."""
+    if getattr(pool._creator, "__module__", "") == "sqlalchemy.engine.create":
+        return
+    first, second = pool._invoke_creator(None), pool._invoke_creator(None)
+    if first is second:
+        problem = "this engine's creator= shares one connection, and a query needs one of its own"
+        raise refusal(problem, "let it open a new connection at each call")
+    with closing(first), closing(second):
+        pass
 
-    def connect() -> None:
-        try:
-            session.set_result(_new_session(engine))
-        except Exception as error:  # each driver has its own
-            session.set_exception(error)
 
-    where = engine.url.set(query={}).render_as_string(hide_password=True).replace(":***@", "@")
-    event.listen(engine, "do_connect", note_arguments)
-    Thread(target=connect, name="hexdag-connect", daemon=True).start()  # a driver would wait for minutes
+def _session_of(connection: Any, kind: ServerKind, new: Session) -> Session:
+    """Return the session of the user's own `Connection`, and leave its transaction as it is."""
+    was_open = connection.in_transaction()
     try:
-        error = session.exception(CONNECT_SECONDS)
-    except TimeoutError:
-        raise refusal(f"{where} has not answered within {CONNECT_SECONDS} s", "check the server") from None
+        return kind.session_of(connection, new) or new
+    except Exception as error:  # each driver has its own
+        problem = f"this Connection cannot be used: {first_lines(error)}"
+        raise refusal(problem, "call its rollback(), or give its engine") from None
     finally:
-        event.remove(engine, "do_connect", note_arguments)
-    if error is not None:
-        raise refusal(f"cannot connect to {where}: {first_lines(error)}", "check the server and the engine's URL")
-    if not calls:
-        problem = "the engine connects through a function of its own, such as creator=, which a worker cannot repeat"
-        raise refusal(problem, "make an engine with a URL, and connect_args= if you need them")
-    return calls[-1], session.result()
+        if not was_open:
+            connection.rollback()
 
 
-def _new_session(engine: Any) -> postgresql.Session | None:
-    pool = engine.pool.recreate()
-    try:
-        with closing(pool.connect()) as connection:
-            return postgresql.session_of(connection.cursor()) if engine.dialect.name == postgresql.DIALECT else None
-    finally:
-        pool.dispose()
+def _pooled_sessions(engine: Any, kind: ServerKind, new: Session) -> Iterator[Session]:
+    """Yield the sessions that the user's next queries could get. On this thread, since a listener may read its data."""
+    idle_count = engine.pool.checkedin() if hasattr(engine.pool, "checkedin") else 0
+    with ExitStack() as stack:
+        connections = [stack.enter_context(engine.connect()) for _ in range(idle_count)]
+        for connection in connections or [stack.enter_context(own_connection(engine))]:
+            with suppress(Refused):  # the server has closed it, and the pool now replaces it
+                yield _session_of(connection, kind, new)
+
+
+def _unlike_new(names: list[str], kind: ServerKind, *, is_connection: bool) -> Refused:
+    owner = "this Connection" if is_connection else "a connection of this engine"
+    problem = f"{owner} has its own {listed(names)}, which a query on a new connection would not see"
+    fixes = {
+        UNCOMMITTED_WRITES: "call commit() or rollback()",
+        TEMPORARY_TABLES: "give their rows as a table, and drop them",
+    }
+    advice = [fixes[name] for name in names if name in fixes]
+    if set(names) - fixes.keys():
+        undo = "give that engine" if is_connection else "call engine.dispose() to undo a SET"
+        advice.append(f"{kind.settings_advice}, {'and' if is_connection else 'or'} {undo}")
+    return refusal(problem, "; ".join(advice))

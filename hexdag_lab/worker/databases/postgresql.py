@@ -1,34 +1,60 @@
-"""What keeps a query from changing a PostgreSQL database. None of it depends on the driver."""
+"""PostgreSQL: what a session is like, and what keeps a query from changing the database, whatever the driver."""
 
 from __future__ import annotations
 
 import re
-import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from datetime import UTC, date, datetime
 from math import ceil, inf
-from typing import Any, NamedTuple
+from time import monotonic
+from typing import Any
 
-from .location import QueryFailed
-
-DIALECT = "postgresql"
+from .location import Params, QueryFailed
+from .server_kind import TEMPORARY_TABLES, UNCOMMITTED_WRITES, Rows, ServerKind, Session
+lazy from .parameters import bind_for_postgresql
 
 # psycopg2 would run "select 1; commit; delete …". PL/pgSQL opens a cursor only for a single statement that has rows.
 _OPEN_CURSOR = """
 do $$ declare result refcursor := 'hexdag_rows';
 begin open result no scroll for execute pg_catalog.current_setting('hexdag.query'); end $$
 """
-# Even in a read-only transaction, these roles reach the server's files, or end the sessions of others. A query can
-# become any role of which its user is a member. See https://www.postgresql.org/docs/current/predefined-roles.html
-_SESSION = """
-select session_user, current_database(), current_setting('search_path'), current_setting('role'), array(
-    select rolname::text from pg_roles
-    where pg_has_role(session_user, oid, 'member') and (rolsuper or rolname in (
-        'pg_read_server_files', 'pg_write_server_files', 'pg_execute_server_program', 'pg_signal_backend'))
-    order by rolname <> session_user, rolname)
+# Even in a read-only transaction, these roles reach the server's files, end the sessions of others, or drop replication
+# slots. A query can become any role of which its user is a member.
+# See https://www.postgresql.org/docs/current/predefined-roles.html
+_POWERFUL_ROLE = """
+select rolname::text, rolsuper from pg_roles
+where pg_has_role(session_user, oid, 'member') and (rolsuper or rolreplication or rolname in (
+    'pg_read_server_files', 'pg_write_server_files', 'pg_execute_server_program', 'pg_signal_backend'))
+order by rolname <> session_user, rolname limit 1
 """
+# `pg_settings` lacks a name such as app.tenant. But if that chooses rows, a policy, a function or a view reads it.
+# The oids below 16384 are built in, and 2077 and 3294 are those of `current_setting`.
+_CUSTOM_NAMES = r"""
+select distinct lower((regexp_matches(source, $$current_setting\s*\(\s*'(\w+\.[\w.]+)'$$, 'gi'))[1]) from (
+    select pg_get_expr(polqual, polrelid) from pg_policy
+    union all select pg_get_functiondef(oid) from pg_proc
+    where oid >= 16384 and prokind = 'f' and prorettype <> 'trigger'::regtype
+    union all select pg_get_ruledef(oid) from pg_rewrite
+    where oid >= 16384 and ev_action::text ~ ':funcid (2077|3294) ') sources (source)
+"""
+_CHOSEN = ("role", "search_path", "TimeZone")
 _SETTINGS = """
-select name, current_setting(name) from pg_settings
-where source = 'session' and name not like '%transaction%' and name <> 'statement_timeout'
+select name, coalesce(current_setting(name, true), '') from unnest(string_to_array(%s, ' ')) name
+union all select name, setting from pg_settings
+where context in ('user', 'superuser') and name !~ '^(default_)?transaction_|^application_name$'
+union all select %s, exists(select from pg_class where relnamespace = pg_my_temp_schema())::text
+union all select %s, (txid_current_if_assigned() is not null)::text
+"""
+# A statement holds a lock on each table that it has read, also through a view or a function.
+_FILTERED_TABLES = """
+select oid::regclass::text from pg_class where relrowsecurity and row_security_active(oid)
+and oid in (select relation from pg_locks where pid = pg_backend_pid()) order by 1
+"""
+# Should the user's process die, the server notices that. Only some systems can.
+_WATCH_CLIENT = """
+select set_config(name, '1s', true) from pg_settings
+where name = 'client_connection_check_interval' and version() ~ 'linux|darwin'
 """
 # Before PostgreSQL 16, a query can reset the read-only mode, even in a subtransaction. Its writes are still rolled
 # back, but a sequence stays moved. That takes a right to a sequence or a table, or a function with its owner's rights.
@@ -48,54 +74,145 @@ _RESETS = re.compile(
 # A name is found by its first word, since one in quotes may have spaces and accents.
 _DEFINITIONS = """
 select pg_get_functiondef(p.oid) from pg_proc p join pg_language l on l.oid = prolang
-where lanname not in ('internal', 'c') and substring(lower(proname) from '[a-z0-9_]+') = any(%(names)s)
+where lanname not in ('internal', 'c') and substring(lower(proname) from '[a-z0-9_]+') = any(string_to_array(%s, ' '))
 union all select pg_get_viewdef(oid) from pg_class
-where relkind = 'v' and substring(lower(relname) from '[a-z0-9_]+') = any(%(names)s)
+where relkind = 'v' and substring(lower(relname) from '[a-z0-9_]+') = any(string_to_array(%s, ' '))
 """
 
 
-class Session(NamedTuple):
-    """What a new connection of the user's engine is like."""
+class PostgreSql(ServerKind):
+    is_guarded = True
+    default_port = "5432"
+    settings_advice = 'put that into the engine, as with connect_args={"options": "-c search_path=eu"}'
 
-    user: str
-    database: str
-    search_path: str
-    settings: dict[str, str]
-    powerful_roles: list[str]
+    def session_of(self, connection: Any, like: Session | None = None) -> Session:
+        if like is None:
+            like = _account_of(connection)
+        arguments = (" ".join(like.chosen), TEMPORARY_TABLES, UNCOMMITTED_WRITES)
+        settings = dict(connection.exec_driver_sql(_SETTINGS, arguments).all())
+        return like._replace(settings=settings, zone=settings["TimeZone"])
+
+    @contextmanager
+    def start(self, connection: Any, sql: str, params: Params | None, seconds: float) -> Iterator[Rows]:
+        if params is not None:
+            sql = bind_for_postgresql(sql, params)
+        limit = connection.exec_driver_sql("select setting::int from pg_settings where name = 'statement_timeout'")
+        account_seconds = limit.scalar() / 1000 or inf
+        driver = connection.connection.driver_connection
+        cursor = driver.cursor()
+        for listener in connection.dispatch.before_cursor_execute:  # the statement will not pass SQLAlchemy
+            sql, _ = listener(connection, cursor, sql, (), limit.context, False)
+        if driver.autocommit:
+            driver.autocommit = False
+        if hasattr(driver, "prepare_threshold"):  # behind a pooler, a prepared statement would outlive the connection
+            driver.prepare_threshold = None
+
+        statements = _TimedStatements(cursor, min(seconds, account_seconds))
+        cursor.execute("set transaction read only")
+        cursor.execute("savepoint hexdag")
+        try:
+            cursor.execute(_WATCH_CLIENT)
+            statements.set_locally("cursor_tuple_fraction", "1")  # a cursor is otherwise planned for its first rows
+            statements.set_locally("hexdag.query", sql)
+            if statements.rows(_MAY_MOVE_SEQUENCES)[0][0]:
+                _refuse_resets(sql, statements.rows)
+            statements.execute(_OPEN_CURSOR)
+            yield Rows(
+                lambda count: statements.rows(f"fetch {count} from hexdag_rows"),
+                lambda: cursor.description,
+                lambda: [name for (name,) in statements.rows(_FILTERED_TABLES)],
+            )
+        finally:  # an advisory lock outlives a rollback, and behind a pooler also the connection
+            with suppress(Exception):  # the connection may be lost
+                cursor.execute("rollback to savepoint hexdag")
+                cursor.execute("select pg_catalog.pg_advisory_unlock_all()")
+
+    def canceller(self, connection: Any, connect: Callable[[], Any]) -> Callable[[], object]:
+        driver = connection.connection.driver_connection
+        if hasattr(driver, "cancel"):
+            return driver.cancel_safe if hasattr(driver, "cancel_safe") else driver.cancel  # type: ignore[no-any-return]
+        process = connection.exec_driver_sql("select pg_backend_pid()").scalar()
+
+        def cancel() -> None:  # behind a pooler, the process may work for somebody else by now
+            with connect() as other:
+                ours = f"pid = {process:d} and query ~ 'hexdag_rows'"
+                other.exec_driver_sql(f"select pg_cancel_backend(pid) from pg_stat_activity where {ours}")
+
+        return cancel
 
 
-def session_of(cursor: Any) -> Session:
-    cursor.execute(_SESSION)
-    user, database, search_path, role, powerful_roles = cursor.fetchone()
-    cursor.execute(_SETTINGS)
-    return Session(user, database, search_path, {**dict(cursor.fetchall()), "role": role}, powerful_roles)
+def _account_of(connection: Any) -> Session:
+    """Return a session without its settings."""
+    run = connection.exec_driver_sql
+    user, database = run("select session_user::text, current_database()::text").one()
+    info = getattr(connection.connection.driver_connection, "info", None)  # only drivers on libpq have it
+    host, port, options = ("", "", "") if info is None else (info.host, str(info.port), info.options)
+    custom_names = {*run(_CUSTOM_NAMES).scalars(), *re.findall(r"(\w+\.[\w.]+)=", options.lower())}
+    role = run(_POWERFUL_ROLE).first()
+    power = "" if role is None else _power_of(user, *role)
+    return Session(user, database, {}, (*_CHOSEN, *custom_names), host=host, port=port, power=power)
 
 
-def open_cursor(cursor: Any, sql: str, settings: Mapping[str, str], deadline: float) -> Callable[[int], Sequence[Any]]:
-    """Begin one statement in a read-only transaction. Return a function that fetches so many of its rows."""
+def _power_of(user: str, role: str, is_superuser: bool) -> str:
+    if role != user:
+        return f"has the powers of {role}, like a superuser"
+    return "is a superuser" if is_superuser else "has REPLICATION, like a superuser"
 
-    def set_locally(name: str, value: str) -> None:
-        cursor.execute("select pg_catalog.set_config(%s, %s, true)", (name, value))
 
-    def execute_in_time(statement: str, *parameters: Any) -> None:
-        if deadline < inf:  # the timeout starts again with each statement, and the query itself may have changed it
-            milliseconds = ceil(1000 * (deadline - time.monotonic()))
-            set_locally("statement_timeout", str(max(1, milliseconds)))
-        cursor.execute(statement, *parameters)
+class _TimedStatements:
+    """Runs the statements of one query. Together they get `seconds`, although the server's limit is for each."""
 
-    def rows_of(statement: str, *parameters: Any) -> Sequence[Any]:
-        execute_in_time(statement, *parameters)
-        rows: Sequence[Any] = cursor.fetchall()
+    def __init__(self, cursor: Any, seconds: float) -> None:
+        self._cursor, self._seconds_left = cursor, seconds
+
+    def set_locally(self, name: str, value: str) -> None:
+        self._cursor.execute("select pg_catalog.set_config(%s, %s, true)", (name, value))
+
+    def execute(self, statement: str, *parameters: Any) -> None:
+        if self._seconds_left < inf:  # each time, since the query itself may have changed the limit
+            self.set_locally("statement_timeout", str(max(1, ceil(1000 * self._seconds_left))))
+        started = monotonic()
+        self._cursor.execute(statement, *parameters)
+        self._seconds_left -= monotonic() - started
+
+    def rows(self, statement: str, *parameters: Any) -> Sequence[Any]:
+        self.execute(statement, *parameters)
+        try:
+            rows: Sequence[Any] = self._cursor.fetchall()
+        except Exception as error:
+            if "infinity" not in str(error) or not hasattr(self._cursor, "adapters"):
+                raise
+            _accept_infinity(self._cursor.adapters)
+            rows = self._cursor.fetchall()
         return rows
 
-    cursor.execute("set transaction read only")
-    # A cursor is otherwise planned for its first rows.
-    for name, value in {**settings, "cursor_tuple_fraction": "1", "hexdag.query": sql}.items():
-        set_locally(name, value)
-    if rows_of(_MAY_MOVE_SEQUENCES)[0][0]:
-        _refuse_resets(sql, rows_of)
-    execute_in_time(_OPEN_CURSOR)
-    return lambda count: rows_of(f"fetch {count} from hexdag_rows")
+
+def _accept_infinity(adapters: Any) -> None:
+    """Let psycopg 3 read infinite dates like psycopg2, as the first and the last. That is too slow for every query.
+
+    See https://www.psycopg.org/psycopg3/docs/advanced/adapt.html#example-handling-infinity-date"""
+    from psycopg.adapt import Loader  # the user's own package
+    from psycopg.pq import Format
+
+    def accepting(usual: Any, first: date, last: date) -> type[Loader]:
+        class Accepting(Loader):
+            def __init__(self, oid: int, context: Any = None) -> None:
+                super().__init__(oid, context)
+                self._usual = usual(oid, context)
+
+            def load(self, data: Any) -> Any:
+                return {b"-infinity": first, b"infinity": last}.get(bytes(data)) or self._usual.load(data)
+
+        return Accepting
+
+    limits = {
+        "date": (date.min, date.max),
+        "timestamp": (datetime.min, datetime.max),  # noqa: DTZ901 (it has no zone)
+        "timestamptz": (datetime.min.replace(tzinfo=UTC), datetime.max.replace(tzinfo=UTC)),
+    }
+    for name, (first, last) in limits.items():
+        usual = adapters.get_loader(adapters.types[name].oid, Format.TEXT)
+        adapters.register_loader(name, accepting(usual, first, last))
 
 
 def _refuse_resets(sql: str, rows_of: Callable[..., Sequence[Any]]) -> None:
@@ -109,4 +226,4 @@ def _refuse_resets(sql: str, rows_of: Callable[..., Sequence[Any]]) -> None:
             raise QueryFailed(f"{problem}; write it without that, or connect with an account that may only read")
         names = set(re.findall("[a-z0-9_]+", sql.lower())) - seen_names
         seen_names |= names
-        sql = "\n".join(definition for (definition,) in rows_of(_DEFINITIONS, {"names": list(names)}))
+        sql = "\n".join(definition for (definition,) in rows_of(_DEFINITIONS, (" ".join(names),) * 2))

@@ -79,6 +79,13 @@ def _in_zone(column: pd.Series, name: str, driver_zone: tzinfo) -> pd.Series:
     return times.dt.tz_convert(zone)
 
 
+def plain_column(values: Sequence[Any], kinds: set[type]) -> Sequence[Any]:
+    """Return a column's values, whose types are `kinds`, without any of a driver's own classes."""
+    if all(issubclass(kind, _PLAIN) for kind in kinds):
+        return values
+    return [_plain(value) for value in values]
+
+
 def _plain(value: Any) -> Any:
     if isinstance(value, _PLAIN):
         return value

@@ -254,7 +254,6 @@ class _Reply:
         run_code.set(RunCode("", _remember_source, self._stand_in_for))
         world = WorkerServices("", self._blobs.__getitem__, self._keep, _no_graph, lambda work: None, hold=self._hold)
         world = world._replace(recent=self._shared, broker=self._connect_to_broker(), watch=self.watch)
-        world = world._replace(gets_logins=False)
         if self._job.threads != ALL:
             world = world._replace(threads=ThreadLimits(lambda: self._job.threads))
         task = self._job.task._replace(timeout=None, durable=False, in_notebook=True)

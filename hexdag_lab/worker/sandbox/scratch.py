@@ -165,25 +165,28 @@ class Scratch:
                 inputs |= {name: ScratchInput(original(value).kept()) for name, value in own_inputs.items()}
                 given = self.given_files()
                 attempt = self._attempt_for(function, params, inputs, given)
-                got, outage = self._run_child(attempt, function)
+                got, outage, filtered_tables = self._run_child(attempt, function)
             except (HexdagError, OSError) as error:
                 raise self._fault(str(error)) from error
             if got.withdrawn:
                 raise Stopped
             if outage:
-                raise SandboxFault(f"{outage}; once the server works, run {self._task.node} again")
+                raise SandboxFault(f"{outage}; once that is mended, run {self._task.node} again")
             outcome = self._outcome_of(got, attempt, is_call=function is call_function)
             files = given.add_to(outcome.files)
             if files is not None and self._servers and function is call_function:
-                files = replace(files, ran_at=time.time())
+                files = replace(files, ran_at=time.time(), filtered_tables=filtered_tables)
             return outcome._replace(files=files)
 
-    def _run_child(self, attempt: ConfinedAttempt, function: Callable[..., Any]) -> tuple[Exchanged, str]:
-        """Return what the child has sent, and why a database's server has failed it, if one has."""
+    def _run_child(
+        self, attempt: ConfinedAttempt, function: Callable[..., Any]
+    ) -> tuple[Exchanged, str, tuple[str, ...]]:
+        """Return what the child has sent, why a database's server has failed it, and what row security has filtered."""
         if not self._servers:
-            return attempt.run_child(_packed(function), self._is_wanted), ""
+            return attempt.run_child(_packed(function), self._is_wanted), "", ()
         with closing(QueryBroker(self._servers, self._computation.seconds)) as broker:
-            return attempt.run_child(_packed(function), self._is_wanted, broker.door), broker.outage
+            got = attempt.run_child(_packed(function), self._is_wanted, broker.door)
+            return got, broker.outage, tuple(sorted(broker.filtered_tables))
 
     def _slot(self) -> AbstractContextManager[None]:
         seat = self._services.seat

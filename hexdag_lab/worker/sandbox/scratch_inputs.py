@@ -44,7 +44,7 @@ def _cached_by_worker(name: str, task: Task, services: WorkerServices) -> Origin
         return None
     for given in task.inputs:
         given_name = given.up if given.param == MANY else given.param
-        if given_name == name and given.kept is not None:
+        if given_name == name and given.kept is not None and not given.kept.servers:  # these lack their routes
             return services.recent.get(given.kept)
     return None
 

@@ -23,7 +23,6 @@ from hexdag_lab.core.dag.code.own_code import package_of
 from hexdag_lab.core.runs.settings import AssignedSetting
 from hexdag_lab.core.runs.surroundings import RunNotice, Surroundings
 from hexdag_lab.pickling.ship import is_own
-from hexdag_lab.worker.services import known_logins
 
 from . import applied as applied_settings
 from . import assigned, held_modules, settings
@@ -60,7 +59,6 @@ def here(
         python=sys.prefix,
         pid=os.getpid(),
         assigned=assignments,
-        logins=dict(known_logins),
     )
 
 

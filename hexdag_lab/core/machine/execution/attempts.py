@@ -36,7 +36,7 @@ from hexdag_lab.core.machine.notes.older import dated_notes
 from hexdag_lab.core.machine.questions.questions import answered, ask, resume
 from hexdag_lab.core.machine.queues import retries as case_retries
 from hexdag_lab.core.machine.queues.table import is_source, is_stage
-from hexdag_lab.core.machine.reuse.cache_inputs import first_key, given
+from hexdag_lab.core.machine.reuse.cache_inputs import first_key
 from hexdag_lab.core.machine.reuse.reuse import index, index_replaced, to_look_up
 from hexdag_lab.core.machine.state import RunState, Version
 from hexdag_lab.core.machine.step import Step
@@ -44,7 +44,7 @@ from hexdag_lab.core.machine.steps.earlier import earlier_steps
 from hexdag_lab.core.proposals.proposal import ProposalState
 from hexdag_lab.core.runs.attempt import Input, Task, content_of
 from hexdag_lab.core.runs.computation import RUNS_ANSWER, TaskRules
-from hexdag_lab.core.runs.inputs import LOGIN
+from hexdag_lab.core.runs.inputs import LOGIN, taken_by_parameter
 from hexdag_lab.core.runs.items import MapInstructions
 from hexdag_lab.core.runs.model_calls import DEFAULT_MODELS, CallSettings
 from hexdag_lab.core.runs.region import Reach, regions_of
@@ -528,8 +528,9 @@ def _upstream_inputs(state: RunState, entry: Entry) -> list[Input]:
 
 def _run_inputs(state: RunState, name: str) -> list[Input]:
     if takes_all_inputs(state, state.dag.entries[name]):  # a task has no parameters for them, so it collects them
-        return [Input(MANY, key, 0, state.inputs[key]) for key in run_inputs_for(state, name)]
-    return [Input(param, "", 0, kept) for param, kept in given(state, name)]
+        return [Input(MANY, key, 0, state.inputs[key], key) for key in run_inputs_for(state, name)]
+    keys = taken_by_parameter(state.dag.entries[name], state.inputs)
+    return [Input(param, "", 0, state.inputs[key], key) for param, key in keys.items()]
 
 
 def _has_nothing_to_do(state: RunState) -> bool:
