@@ -1,7 +1,9 @@
 """A small shop, and questions about it."""
 
+import pytest
+
 import hexdag_lab as hx
-from tests.agents.llm.computing.kit import add_analyst, python
+from tests.agents.llm.computing.kit import COMPUTES, add_analyst, python
 
 SHOP = """
 create table customers (id integer primary key, name text);
@@ -14,6 +16,12 @@ SUM = "int(shop.query('select sum(amount) as total from purchases').total[0])"
 TOTAL = f"%%ask total(shop)\nCompute <{SUM}>"
 ANSWER = f"def answer(shop):\n    return {SUM}\n"
 PATIENCE = 120  #: seconds
+
+
+def computes(test):
+    for mark in (*COMPUTES, pytest.mark.slow):
+        test = mark(test)
+    return test
 
 
 def ask(lab, serve, shop, *tries, **options):

@@ -13,10 +13,10 @@ import hexdag_lab as hx
 from hexdag_lab.lab.notebook.taken_answers import take_answer
 from hexdag_lab.testing.endpoint import in_turn
 from hexdag_lab.worker.databases.database import with_databases
-from tests.agents.llm.computing.kit import APPROVE, COMPUTES, add_analyst
+from tests.agents.llm.computing.kit import APPROVE, add_analyst
 from tests.lab.notebook.asking_kit import compute
 
-from .kit import MORE, PATIENCE, SHOP, SUM, TOTAL, ask, attempts_at
+from .kit import MORE, PATIENCE, SHOP, SUM, TOTAL, ask, attempts_at, computes
 
 CONNECT = {
     "sqlite": "import sqlite3\nshop = sqlite3.connect('my shop é.db')",
@@ -24,12 +24,6 @@ CONNECT = {
     "sqlite in memory": "import sqlite3\nshop = sqlite3.connect(':memory:')",
     "duckdb": "import duckdb\nshop = duckdb.connect('shop.duckdb')",
 }
-
-
-def computes(test):
-    for mark in (*COMPUTES, pytest.mark.slow):
-        test = mark(test)
-    return test
 
 
 @pytest.fixture

@@ -11,7 +11,7 @@ from hexdag_lab.agents.models.answer_turns import AnswerTurn
 from hexdag_lab.agents.models.config import Mind, ModelQuestion
 from hexdag_lab.agents.models.recordings import Tape
 from hexdag_lab.agents.prompts.context import framed_lines, framed_whole
-from hexdag_lab.agents.prompts.data_text import pictures_in, value_text
+from hexdag_lab.agents.prompts.data_text import pictures_in, value_text, without_secret_columns
 from hexdag_lab.agents.prompts.forms import AnswerBallot
 from hexdag_lab.agents.prompts.shown_pictures import ShownPicture
 from hexdag_lab.core.base.secrets import masked_words
@@ -150,7 +150,8 @@ def _read_result(answer: ProposedAnswer) -> tuple[str, tuple[ShownPicture, ...]]
         return "There is none yet, because an input has changed. Judge the code.", ()
     result = answer.result
     pictures = [*pictures_in(result), *answer.figures]
-    return masked_words(value_text(result)), tuple(ShownPicture(picture.png) for picture in pictures)
+    text = value_text(without_secret_columns(result))
+    return masked_words(text), tuple(ShownPicture(picture.png) for picture in pictures)
 
 
 def _answers_above(answer: ProposedAnswer) -> list[str]:

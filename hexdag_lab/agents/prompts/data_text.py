@@ -6,15 +6,15 @@ Equal inputs get equal descriptions in every process, or a stored conversation w
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from itertools import islice
 from typing import Any
 
 from hexdag_lab.core.base.field_types import encodable
 from hexdag_lab.core.base.frozen import FrozenDict
-from hexdag_lab.core.base.secrets import masked_text
+from hexdag_lab.core.base.secrets import HIDDEN, masked_text
 from hexdag_lab.core.base.wording import counted, shortened
-from hexdag_lab.serialization.data_values import columns_of, is_table, leaves_of, strangers_in
+from hexdag_lab.serialization.data_values import columns_of, is_table, leaves_of, secret_place, strangers_in
 from hexdag_lab.serialization.picture import Picture
 
 from .shown_pictures import ShownPicture
@@ -48,10 +48,37 @@ def describe_inputs(values: Mapping[str, Any], sources: Mapping[str, str] = Froz
     return "\n".join(parts)
 
 
-def value_text(value: Any) -> str:
+def value_text(value: Any, hide_secrets: Callable[[str], str] = str) -> str:
     """Return a result as text. Of a long one it has a part, and says so."""
     text = value if isinstance(value, str) else _result_text(value, 0)
-    return masked_text(cut(text))
+    return masked_text(cut(hide_secrets(text)))
+
+
+def without_secret_columns(value: Any, depth: int = MAX_DEPTH) -> Any:
+    """Return a result with masks in the columns whose names make them secrets, also inside its lists and dicts."""
+    if (table := table_of(value)) is not None and _is_named_secret(value):
+        rows = table.rows(0, table.height, MAX_COLUMNS)
+        columns = zip(table.header(MAX_COLUMNS), zip(*rows, strict=True), strict=True)
+        value = {name: list(cells) for name, cells in columns}
+    if depth and isinstance(value, list | tuple):
+        items = [without_secret_columns(item, depth - 1) for item in value[:MAX_ROWS]]
+        items += value[MAX_ROWS:]  # which no text shows
+        return items if isinstance(value, list) else tuple(items)
+    if depth and isinstance(value, dict):
+        return {key: _without_secret_field(key, item, depth - 1) for key, item in value.items()}
+    return value
+
+
+def _without_secret_field(name: Any, value: Any, depth: int) -> Any:
+    cells = value if isinstance(value, list) else [value]
+    if _is_named_secret({name: [cell for cell in cells if isinstance(cell, str | bytes)]}):
+        return HIDDEN
+    return without_secret_columns(value, depth)
+
+
+def _is_named_secret(table: Any) -> bool:
+    place = secret_place(table)
+    return place is not None and place.position is None
 
 
 def pictures_in(value: Any) -> list[Picture]:

@@ -15,6 +15,7 @@ from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.wording import listed
 from hexdag_lab.core.dag.asked import DOTS, is_question, own_inputs, question_task
+from hexdag_lab.core.dag.code.references import resolved
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import Node, NodeSpec
 from hexdag_lab.core.dag.tasks import ESCAPED_INPUTS, TEXT
@@ -75,7 +76,10 @@ def draft(
     values: dict[str, TakenValue | ValueRef] = {}
     for variable, key in own_inputs(spec).items():
         source = sources[variable]
-        values[key] = source if isinstance(source, ValueRef) else take_value(variable, shell.user_ns[variable])
+        if isinstance(source, ValueRef):
+            values[key] = source
+        else:
+            values[key] = take_value(variable, resolved(shell.user_ns[variable]))
     variables = {value.variable: value.value for value in values.values() if isinstance(value, TakenValue)}
     check_paths(variables, connection.site)
     sandbox = getattr(connection.agents[taker].run, "sandbox", None)

@@ -13,13 +13,12 @@ from typing import TYPE_CHECKING, Any
 from hexdag_lab.serialization.data_sources import DataSource
 from hexdag_lab.serialization.data_values import leaves_of
 
-from .duckdb_file import DuckDbLocation, locate_duckdb
+from .duckdb_file import DuckDbLocation, locate_duckdb, query_duckdb
 from .location import Location, Params, refusal
 from .server import ServerLocation
 from .server_query import GivenEngine, GivenServer
 from .sqlite import SqliteLocation, locate_sqlite
 lazy from .description import describe_schema
-lazy from .duckdb_rows import read_duckdb
 lazy from .engine_socket import open_socket
 lazy from .engines import check_engine, check_for_agents, engine_from_environment
 lazy from .given_engines import given_engines
@@ -97,8 +96,7 @@ class Database(DataSource):
         if params is not None:
             params = plain_params(params)
         if _is_duckdb(self._connection):  # it may be in memory, or have settings with which no other can be opened
-            with self._connection.cursor() as cursor:
-                return read_duckdb(cursor, sql, params)
+            return query_duckdb(self._connection, sql, params)
         return self._locate(checks_again=True).query(sql, params)
 
     def paths(self) -> tuple[str, ...]:
@@ -169,6 +167,9 @@ def _locate(connection: Any, *, read_only_account: bool, checks_again: bool) -> 
         return _locate_file(connection, is_of_sqlalchemy=False)
     if connection is not connection.engine and not connection.closed:  # its transaction is the one that counts
         return _locate_file(connection.connection.driver_connection, is_of_sqlalchemy=True)
+    pool = connection.engine.pool
+    if isinstance(pool, sys.modules["sqlalchemy.pool"].StaticPool):  # giving it back would roll the user's work back
+        return _locate_file(pool.connection.driver_connection, is_of_sqlalchemy=True)
     with closing(connection.engine.raw_connection()) as pooled:
         return _locate_file(pooled.driver_connection, is_of_sqlalchemy=True)
 
@@ -249,11 +250,16 @@ def servers_among(values: Iterable[Any]) -> list[ServerLocation]:
 
 
 def describe_database_file(path: str | Path, room: int) -> str | None:
-    """Describe a file of SQLite or DuckDB; None for any other. This ends the locks that its process has on it."""
+    location = locate_database_file(path)
+    return None if location is None else describe_schema(location.schema(), room)
+
+
+def locate_database_file(path: str | Path) -> Location | None:
+    """Locate a file of SQLite or DuckDB; None for any other. This ends the locks that its process has on it."""
     with Path(path).open("rb") as file:
         header = file.read(16)
     if header == b"SQLite format 3\0":
-        return describe_schema(SqliteLocation(str(path)).schema(), room)
+        return SqliteLocation(str(path))
     if header[8:12] == b"DUCK":
-        return describe_schema(DuckDbLocation(str(path)).schema(), room)
+        return DuckDbLocation(str(path))
     return None

@@ -27,6 +27,7 @@ from hexdag_lab.core.dag.code.own_code import PACKAGE_FOLDERS
 from hexdag_lab.core.runs.files import PATTERNS, Files, LabLocation, Stamp, StampKind
 
 from .databases import LOGS, SUFFIXES, is_companion, may_be_locked
+lazy from .logged_databases import hash_of_rows
 
 if TYPE_CHECKING:
     from .given import Contents
@@ -36,6 +37,8 @@ MOST_STAMPS = 1500  #: of one result, so that its event fits into every store; a
 MOST_IN_TREE = 250_000  #: files of one folder that are compared
 UNSTEADY = "unsteady"  #: the digest of a file that changed while it was read; it equals no other
 BY_TIME = "t"  #: the first letter of a digest of sizes and times
+BY_ROWS = "r"  #: the same for a digest of what databases hold, which stays when their logs are moved into their files
+MAX_BY_ROWS = 2**28  #: bytes of a database with its log
 _BLOCK = 2**20
 _TICK = 20_000_000  #: nanoseconds within which a second write may leave a file's times as they are
 
@@ -98,7 +101,12 @@ class Disk:
         by_time = size > self._bytes_left or len(members) > MOST_STAMPS
         self._bytes_left -= 0 if by_time else size
         settled = all(_is_settled(found) for _, found in members if found)
-        return Stamp(name, _digest(path, kind, members, by_time), _stat(members) if settled else "", kind)
+        has_log = any(found and is_companion(member) for member, found in members)
+        if has_log and size <= MAX_BY_ROWS and (not by_time or len(members) == 2):
+            digest = _digest_by_rows(path, kind, members)
+        else:
+            digest = _digest(path, kind, members, by_time)
+        return Stamp(name, digest, _stat(members) if settled else "", kind)
 
     def change(self, files: Files) -> str | None:
         """How files have changed, as in "data/a.csv changed". Empty if they have not; None if they cannot be seen."""
@@ -182,6 +190,8 @@ class Disk:
             return f"{stamp.path} changed while it was read"
         if stamp.kind in ("file", "database") and bool(members) != bool(stamp.digest):
             return f"{stamp.path} was {'created' if members else 'deleted'}"
+        if stamp.digest.startswith(BY_ROWS):
+            return "" if _digest_by_rows(path, stamp.kind, members) == stamp.digest else f"{stamp.path} changed"
         same_size = int(stamp.digest.lstrip(BY_TIME).partition(":")[0] or 0) == _size(members)
         if same_size and _digest(path, stamp.kind, members, stamp.digest.startswith(BY_TIME)) == stamp.digest:
             return ""
@@ -259,6 +269,17 @@ def _digest(top: str, kind: str, members: FolderMembers, by_time: bool) -> str:
         parts += [path[shared:], content]
     whole = _short("\0".join(parts))
     return f"{BY_TIME * by_time}{_size(members)}:{whole}"
+
+
+def _digest_by_rows(top: str, kind: str, members: FolderMembers) -> str:
+    shared = len(fixed_part(top) if kind in PATTERNS else top)
+    files = [(path, found) for path, found in members if found and not is_companion(path)]
+    parts = []
+    for path, found in files:
+        is_database = len(files) == 1 or path.endswith(SUFFIXES)
+        rows = hash_of_rows(path, signature_of(path, "file")) if is_database else ""
+        parts += [path[shared:], rows or _digest(path, "file", [(path, found), *_logs_of(path)], by_time=False)]
+    return BY_ROWS + _short("\0".join(parts))
 
 
 def _times(found: os.stat_result, kind: str) -> str:

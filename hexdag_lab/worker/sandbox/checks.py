@@ -12,6 +12,7 @@ from hexdag_lab.worker.services import current_services
 
 from .answer_inputs import inputs_for_code
 from .scratch import Scratch
+from .secret_masks import SecretMasks
 
 # In characters. Together they always fit into a report, so the core can read them from the journal.
 MAX_PRINTED = 4000
@@ -27,11 +28,13 @@ def run_check(inputs: dict[str, Any]) -> dict[str, Any]:
     assert computation is not None
     code_inputs = inputs_for_code(ctx, inputs)
     variables = {**code_inputs.values, check.variable: stored.read(check.result, services.fetch)}
-    outcome = Scratch(ctx.task, services, variables, code_inputs.sources).run_cell(check.code)
+    scratch = Scratch(ctx.task, services, variables, code_inputs.sources)
+    outcome = scratch.run_cell(check.code)
+    masks = SecretMasks(scratch)
     printed = f"{outcome.printed}{NO_PLOTS}" if outcome.plots else outcome.printed
     return {
-        "printed": _excerpt(printed, MAX_PRINTED),
-        "error": _excerpt(outcome.traceback, MAX_ERROR),
+        "printed": _excerpt(masks.hide(printed), MAX_PRINTED),
+        "error": _excerpt(masks.hide(outcome.traceback), MAX_ERROR),
         "seconds": outcome.seconds,
         "is_sandboxed": computation.sandbox is not None,
     }

@@ -38,8 +38,10 @@ MAX_LINE = 1000  #: characters
 HEAD_BYTES = 65_536
 HEAD_ROWS = 200  #: by which a column is judged to be a secret
 _DOCUMENTS = (".md", ".txt")
-_WORKBOOKS = (".xlsx", ".xlsm", ".xls", ".xlsb", ".ods")
+WORKBOOKS = (".xlsx", ".xlsm", ".xls", ".xlsb", ".ods")
+PARQUET = (".parquet", ".pq")
 _DIGITS = re.compile(r"\d+")
+_NOT_UTF_8 = " (not UTF-8)"
 _MARKS = {codecs.BOM_UTF8: "UTF-8 with a byte order mark", codecs.BOM_UTF16_LE: "UTF-16", codecs.BOM_UTF16_BE: "UTF-16"}
 
 CellRows = list[list[str]]
@@ -149,10 +151,8 @@ def _first_lines(text: str, room: int) -> str:
 def _previews_of(group: list[GivenFile], room: int) -> list[FilePreview]:
     """Return a preview for each layout in a sample, so that an untidy or damaged file hides no other."""
     read = _reader_of(group[0].name)
-    count = min(len(group), MAX_SAMPLES if read in (_text_preview, _parquet_preview) else MAX_SLOW_SAMPLES)
     layouts: dict[str, FilePreview] = {}
-    for number in range(count):
-        file = group[number * (len(group) - 1) // max(count - 1, 1)]
+    for file in _samples_of(group):
         try:
             preview = read(file, room)
         except Exception as error:  # the readers of damaged files raise anything
@@ -163,10 +163,21 @@ def _previews_of(group: list[GivenFile], room: int) -> list[FilePreview]:
     return list(layouts.values())[:MAX_LAYOUTS]
 
 
+def sampled_groups(files: Sequence[GivenFile]) -> list[tuple[list[GivenFile], list[GivenFile]]]:
+    """Return each group of similar files, with those of them that a description opens."""
+    return [(group, _samples_of(group)) for group in _groups_of(files).values()]
+
+
+def _samples_of(group: list[GivenFile]) -> list[GivenFile]:
+    is_quick = _reader_of(group[0].name) in (_text_preview, _parquet_preview)
+    count = min(len(group), MAX_SAMPLES if is_quick else MAX_SLOW_SAMPLES)
+    return [group[number * (len(group) - 1) // max(count - 1, 1)] for number in range(count)]
+
+
 def _reader_of(name: str) -> Callable[[GivenFile, int], FilePreview | None]:
-    if name.lower().endswith(_WORKBOOKS):
+    if name.lower().endswith(WORKBOOKS):
         return _workbook_preview
-    if name.lower().endswith((".parquet", ".pq")):
+    if name.lower().endswith(PARQUET):
         return _parquet_preview
     if name.lower().endswith(SUFFIXES):
         return _database_preview
@@ -186,6 +197,8 @@ def _text_preview(file: GivenFile, room: int) -> FilePreview | None:
     if "\0" in text or not text:
         return None
     encoding = _encoding_note(head, text)
+    if encoding == _NOT_UTF_8:  # from its bytes, a model can tell GBK from Windows-1252
+        text = head.decode("ascii", "backslashreplace")
     is_document = name.endswith(_DOCUMENTS) and len(text) <= MAX_DOCUMENT
     text = masked_text(_without_secret_columns(text, is_table=name.removesuffix(".gz").endswith(TABLE_SUFFIXES)))
     if is_document:
@@ -198,7 +211,7 @@ def _encoding_note(head: bytes, text: str) -> str:
     for mark, name in _MARKS.items():
         if head.startswith(mark):
             return f" ({name})"
-    return " (not UTF-8)" if "\ufffd" in text[:-1] and "\ufffd".encode() not in head else ""  # the last may be cut
+    return _NOT_UTF_8 if "\ufffd" in text[:-1] and "\ufffd".encode() not in head else ""  # the last may be cut
 
 
 def _workbook_preview(file: GivenFile, room: int) -> FilePreview:
@@ -244,13 +257,17 @@ def _without_secret_columns(text: str, *, is_table: bool) -> str:
     return text
 
 
-def _masked_rows(rows: CellRows) -> CellRows:
-    """Mask the columns that would be secrets in a table. Title rows may stand above the header."""
+def header_rows(rows: CellRows) -> list[int]:
+    """Return the numbers of the rows that may be a table's header. A title, with one cell, may stand above that."""
     widths = [sum(bool(cell.strip()) for cell in row) for row in rows[:FIRST_LINES]]
+    numbers = range(widths.index(max(widths)) + 1 if widths else 0)
+    return [number for number in numbers if not widths[number] == 1 < max(widths)]
+
+
+def _masked_rows(rows: CellRows) -> CellRows:
+    """Mask the columns that would be secrets in a table."""
     masked = [list(row) for row in rows]
-    for number in range(widths.index(max(widths)) + 1 if widths else 0):
-        if widths[number] == 1 < max(widths):  # a title
-            continue
+    for number in header_rows(rows):
         for column, name in enumerate(rows[number]):
             below = [row for row in masked[number + 1 :] if column < len(row)]
             place = secret_place({name.strip(): [row[column] for row in below[:HEAD_ROWS]]})

@@ -135,6 +135,10 @@ class Scratch:
         """Describe some of the sources in at most `room` characters. A damaged file may crash its reader."""
         return self._run(describe_sources, {}, (), {"files": files, "databases": databases, "room": room})
 
+    def inspect(self, function: Callable[..., Any], inputs: Mapping[str, Any]) -> CodeOutcome:
+        """Run a function of the lab's own that reads the sources."""
+        return self._run(function, {}, (), inputs)
+
     def _check_worker(self) -> None:
         obstacle = "" if self._computation.sandbox is None else confine.obstacle()
         if not obstacle:

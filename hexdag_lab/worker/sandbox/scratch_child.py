@@ -20,6 +20,7 @@ from hexdag_lab.worker.failures import FRAME, ExplainedFailure, failure_of, fram
 from .function_output import FigureLog, WarningLog
 from .job import PlainResult
 from .scratch_results import encode_result
+lazy from . import secret_columns
 
 FILE = "<code>"
 CODE_ERROR = "CodeError"  #: the kind of a failure whose message is an error of the code, as its model gets it
@@ -81,6 +82,16 @@ def describe_sources(inputs: dict[str, Any]) -> PlainResult:
             heading = f"{database!r}:\n" if files or len(databases) > 1 else ""
             parts.append(heading + database.describe(room - len(heading)))
     return PlainResult(plain.dumps("\n".join(parts)))
+
+
+def find_suspects(inputs: dict[str, Any]) -> PlainResult:
+    with _describing_errors():
+        return PlainResult(plain.dumps(secret_columns.find_suspects(**inputs)))
+
+
+def read_secrets(inputs: dict[str, Any]) -> PlainResult:
+    with _describing_errors():
+        return PlainResult(plain.dumps(secret_columns.read_secrets(**inputs)))
 
 
 def _widen_pandas(pandas: ModuleType) -> None:

@@ -49,6 +49,7 @@ from hexdag_lab.worker.sandbox.scratch import CodeOutcome, SandboxFault, Scratch
 from hexdag_lab.worker.services import WorkerServices
 from hexdag_lab.worker.steps.invocation import keyed_by_inputs
 from hexdag_lab.worker.steps.tool import tool
+lazy from hexdag_lab.worker.sandbox.secret_masks import SecretMasks
 
 from . import prompts
 from .assumption_checks import assumption_faults
@@ -96,6 +97,7 @@ class Tries:
         self._name, self._variables = python_name(ctx.node), list(dict.fromkeys([*named, *inputs.values]))
         self.scratch = Scratch(ctx.task, services, inputs.values, inputs.sources)
         self.given = self.scratch.given_files()  #: as they are when the conversation begins
+        self._hide_secrets = SecretMasks(self.scratch).hide if any(inputs.sources.values()) else str
         # By place, since the calls of one answer run side by side.
         self._definitions: dict[TryPlace, TriedFunction] = {}
         self._steps: dict[TryPlace, TryRecord] = {}
@@ -234,7 +236,8 @@ class Tries:
 
     def _run(self, code: str) -> TryRecord:
         outcome = self.scratch.run_cell(code)
-        printed, error = _excerpt(outcome.printed), _excerpt(outcome.traceback)
+        printed = _excerpt(self._hide_secrets(outcome.printed))
+        error = _excerpt(self._hide_secrets(outcome.traceback))
         output = "\n".join(filter(None, [printed, error]))
         step = self._new_record(None, "", error=error)
         source = function_in(code, self._ctx.node, self._variables)
@@ -267,14 +270,14 @@ class Tries:
             return self._new_record(source, text, error=text)
         outcome = call_answer(self._ctx, self.scratch, source)
         if outcome.error:
-            error = masked_text(cut(outcome.traceback, MAX_PRINTED))
+            error = masked_text(cut(self._hide_secrets(outcome.traceback), MAX_PRINTED))
             text = prompts.CALL_FAILS.format(name=name, error=framed_whole(error, TRY_TOOL))
             return self._new_record(source, text, error=error, seconds=outcome.seconds)
-        value = value_text(outcome.value)
+        value = value_text(outcome.value, self._hide_secrets)
         lines = [prompts.VALUE.format(name=name, value=framed_whole(value, TRY_TOOL))]
         if outcome.plots:
             lines.append(prompts.DRAWS.format(figures=counted(len(outcome.plots), "figure")))
-        if warnings := masked_words("\n".join(outcome.warnings)):
+        if warnings := masked_words(self._hide_secrets("\n".join(outcome.warnings))):
             lines.append(prompts.WARNS.format(warnings=framed_whole(warnings, TRY_TOOL)))
             value += f"\n{warnings}"
         step = self._new_record(source, "\n".join(lines), value=value, seconds=outcome.seconds)

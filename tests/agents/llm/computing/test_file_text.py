@@ -37,7 +37,7 @@ def test_the_first_lines_are_as_a_spreadsheet_has_saved_them(encoding, note):
 
 
 def test_an_older_encoding_is_named_and_not_guessed():
-    assert "(not UTF-8) begins:\nUms\ufffdtze" in described({"a.csv": EXPORT.encode("cp1252")})
+    assert "(not UTF-8) begins:\nUms\\xe4tze" in described({"a.csv": EXPORT.encode("cp1252")})
 
 
 @pytest.mark.parametrize(
