@@ -84,6 +84,20 @@ def test_an_agent_changes_no_file_and_reads_no_other(lab, serve, connect, kind):
     assert contents() == before
 
 
+@computes
+def test_a_lazily_imported_connection_is_asked_about_and_taken(notebook, team, connect, monkeypatch):
+    connect("sqlite")
+    Path("lazy_shop.py").write_text(CONNECT["sqlite"])
+    monkeypatch.syspath_prepend(Path.cwd())
+    notebook.cells(team.first_cell(), "lazy from lazy_shop import shop")
+    notebook.cell(TOTAL, "total")
+    assert notebook.get(f"total.result({PATIENCE})") == 3
+    assert (
+        "hx.Database(shop)" in take_answer(notebook.get("total._run.state"), "total", [], notebook.shell.user_ns).cell
+    )
+    sys.modules.pop("lazy_shop").shop.close()
+
+
 def shop_file():
     return str(min(Path.cwd().glob("*shop*")))
 

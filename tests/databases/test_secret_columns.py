@@ -20,7 +20,7 @@ from hexdag_lab.worker.sandbox.given_files import GivenFiles
 from hexdag_lab.worker.sandbox.secret_masks import WITHHELD, SecretMasks
 from tests.agents.llm.computing.kit import add_analyst, python
 
-from .kit import PATIENCE, computes
+from .kit import PATIENCE, computes, engine_for
 
 PASSWORDS = ["sun", 'Plum \'Kettle\\ "é"', "sun", "pbkdf2$600000$" + 10 * "x7Kq92LmPz", "Marmalade-4"]
 USERS = pd.DataFrame({"name": ["ada", "sunny", "cy", "di", "ed"], "password": PASSWORDS, "token": "USDC"})
@@ -86,6 +86,16 @@ def test_the_last_rows_of_a_long_column_are_masked_too(tmp_path, monkeypatch, na
     monkeypatch.setattr(secret_columns, "MAX_CELLS", 2)
     masks = masks_for(written(tmp_path / name))
     assert re.fullmatch(r"ed (<hidden>#\w+) \['\1'\]", masks.hide("ed Marmalade-4 ['Marmalade-4']"))
+
+
+@pytest.mark.server
+@pytest.mark.slow
+def test_the_passwords_on_a_server_are_masked(postgres, monkeypatch):
+    monkeypatch.setattr(secret_columns, "MAX_CELLS", 1)
+    name = postgres.new_database("""create table "Users" as values ('Plum-1'), ('Marmalade-4');
+        alter table "Users" rename column1 to "Password" """)
+    masks = masks_for(hx.Database(engine_for(postgres.url(name))))
+    assert re.fullmatch(r"<hidden>#1 and <hidden>#\w+", masks.hide("Plum-1 and Marmalade-4"))
 
 
 def test_an_output_is_withheld_if_its_secrets_cannot_be_read(tmp_path, monkeypatch):

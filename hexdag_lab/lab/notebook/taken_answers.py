@@ -23,6 +23,7 @@ from typing import NamedTuple
 
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.dag.asked import with_inputs_named
+from hexdag_lab.core.dag.code.references import resolved
 from hexdag_lab.core.dag.code.syntax import Function, ImportStatement, bindings, parsed, root_of
 from hexdag_lab.core.dag.structure.entry import Entry
 from hexdag_lab.core.machine.explain.answers import exported_answer
@@ -98,7 +99,7 @@ def _variables_for(entry: Entry) -> dict[str, str]:
 
 def _as_database(variable: str, variables: Mapping[str, object]) -> str:
     """Return the expression that gives a variable's connections as the function has got them; empty if it has none."""
-    value = variables.get(variable)
+    value = resolved(variables.get(variable))
     if is_connection(value):
         return f"hx.Database({variable})"
     if isinstance(value, dict) and any(map(is_connection, value.values())):

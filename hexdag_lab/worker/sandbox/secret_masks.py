@@ -122,13 +122,15 @@ def _forms_of(secret: str) -> set[str]:
 
 def _masked(text: str, masks: dict[str, str], forms: list[str]) -> str:
     parts = []
-    start = position = 0
-    while position < len(text):
+    beginnings = {form[:MIN_TEXT] for form in forms}
+    start = 0  # of the text that is not among the parts yet
+    for position in range(len(text)):
+        if position < start or text[position : position + MIN_TEXT] not in beginnings:
+            continue
         length, mask = _secret_at(text, position, masks, forms)
         if length:
             parts += [text[start:position], mask]
             start = position + length
-        position += length or 1
     return "".join([*parts, text[start:]])
 
 
@@ -136,10 +138,10 @@ def _secret_at(text: str, position: int, masks: dict[str, str], forms: list[str]
     """Return the length and the mask of the longest secret that begins at a position; 0 if none does."""
     rest = text[position : position + MAX_COMPARED]
     index = bisect(forms, rest)  # of sorted texts, one of its two neighbours has most in common with it
-    neighbours = (form for form in forms[max(index - 1, 0) : index + 1] if form[:MIN_TEXT] == rest[:MIN_TEXT])
-    common, nearest = max(((_common_length(form, rest), form) for form in neighbours), default=(0, ""))
+    neighbours = forms[max(index - 1, 0) : index + 1]
+    common, nearest = max((_common_length(form, rest), form) for form in neighbours)
     if common >= MIN_PART:
-        return common, masks[nearest]
+        return common, masks.get(rest[:common], masks[nearest])
     for length in range(common, MIN_TEXT - 1, -1):
         # A short one, such as "sun", counts only as a word of its own.
         is_inside_word = text[position - 1 : position].isalnum() or rest[length : length + 1].isalnum()
