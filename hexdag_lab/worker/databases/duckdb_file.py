@@ -187,7 +187,7 @@ def locate_duckdb(connection: Any) -> DuckDbLocation:
         duckdb_session.check_views(connection, setup)
 
     path = files.get(current) or next(iter(files.values()), "")
-    is_main_file_alone = len(databases) == 1 and current == Path(path).stem
+    is_main_file_alone = len(databases) == 1 and current == Path(path).name.partition(".")[0]
     settings = dict(setup.settings)
     if not is_main_file_alone:
         settings.setdefault("search_path", f"{quoted(current)}.main")
