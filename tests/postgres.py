@@ -1,8 +1,9 @@
-"""A real PostgreSQL for tests, on a free port of 127.0.0.1, with its data in a temporary folder."""
+"""Real servers of databases for tests, on free ports of 127.0.0.1, with their data in temporary folders."""
 
 import os
 import shutil
 import signal
+import socket
 import subprocess
 import tempfile
 from contextlib import contextmanager
@@ -44,8 +45,8 @@ class Postgres:
         self._process.send_signal(signal.SIGINT)  # it ends its sessions, and cleans up
         self._process.wait()
 
-    def url(self, database, user="clerk", driver="psycopg"):
-        return f"postgresql+{driver}://{user}:{PASSWORD}@127.0.0.1:{self.port}/{database}"
+    def url(self, database, user="clerk", driver="psycopg", port=None):
+        return f"postgresql+{driver}://{user}:{PASSWORD}@127.0.0.1:{port or self.port}/{database}"
 
     def execute(self, sql, database="postgres", user="admin"):
         """Run and commit some statements. Return the rows of the first, if it has any."""
@@ -75,3 +76,52 @@ def running_postgres():
             yield server
         finally:
             server.stop()
+
+
+@contextmanager
+def _running(program, package, arguments_for):
+    """Yield the port of a server. `arguments_for` gets its folder and its port."""
+    path = shutil.which(program) or shutil.which(program, path="/usr/sbin")
+    if path is None:
+        pytest.skip(f"no {program}: sudo apt-get install {package}")
+    (port,) = free_ports(1)
+
+    def is_listening():
+        with socket.socket() as probe:
+            return probe.connect_ex(("127.0.0.1", port)) == 0
+
+    with tempfile.TemporaryDirectory() as folder:
+        options = {"cwd": folder, "stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
+        if os.geteuid() == 0:
+            options["user"] = "nobody"
+            shutil.chown(folder, "nobody")
+        with subprocess.Popen([path, *arguments_for(Path(folder), port)], **options) as process:
+            try:
+                until(is_listening, seconds=120)
+                yield port
+            finally:
+                process.kill()
+
+
+def running_pgbouncer(postgres):
+    """It pools transactions, on two connections for each database."""
+
+    def arguments(folder, port):
+        (folder / "users").write_text(f'"clerk" "{PASSWORD}"\n')
+        lines = ["[databases]", f"* = host=127.0.0.1 port={postgres.port}", "[pgbouncer]", "listen_addr = 127.0.0.1"]
+        lines += [f"listen_port = {port}", "unix_socket_dir =", "auth_type = md5", "auth_file = users"]
+        (folder / "pool.ini").write_text("\n".join([*lines, "pool_mode = transaction", "default_pool_size = 2", ""]))
+        return ["pool.ini"]
+
+    return _running("pgbouncer", "pgbouncer", arguments)
+
+
+def running_mariadb():
+    """It has no tables of accounts, and so takes any name."""
+
+    def arguments(folder, port):
+        places = [f"--datadir={folder}", f"--socket={folder}/socket", "--bind-address=127.0.0.1", f"--port={port}"]
+        sizes = ["--innodb-log-file-size=4M", "--innodb-buffer-pool-size=16M"]
+        return ["--no-defaults", *places, *sizes, "--skip-grant-tables", "--skip-name-resolve"]
+
+    return _running("mariadbd", "mariadb-server-core", arguments)

@@ -54,7 +54,7 @@ def test_root_gets_the_packages_that_the_readme_names(machine: Machine, variable
     machine.run(".ci/bootstrap", ".venv", "python", **variables)
     assert done.returncode == 0
     assert SWITCH in done.stdout
-    servers = ["redis-server", "etcd-server", "postgresql"]
+    servers = ["redis-server", "etcd-server", "postgresql", "pgbouncer", "mariadb-server-core"]
     assert machine.installed() == ["chromium", *servers, "fonts-dejavu-core", "python3.11-venv"]
     readme = (ROOT / "README.md").read_text("utf-8")
     assert [name for name in machine.installed() if f"`{name.replace('3.11', '3.X')}`" not in readme] == []
@@ -64,7 +64,8 @@ def test_root_gets_the_packages_that_the_readme_names(machine: Machine, variable
 def test_with_the_variable_apt_is_not_called_and_the_tests_go_on(machine: Machine) -> None:
     done = machine.run(".ci/packages", **{SWITCH: "1"})
     assert (done.returncode, machine.apt_calls()) == (0, [])
-    assert "tests that need chromium redis-server etcd-server postgresql are skipped" in done.stdout
+    packages = "chromium redis-server etcd-server postgresql pgbouncer mariadb-server-core"
+    assert f"tests that need {packages} are skipped" in done.stdout
 
 
 def test_with_the_variable_a_python_without_venv_is_told_what_it_lacks(machine: Machine) -> None:

@@ -1,4 +1,4 @@
-"""How long does a server's query take from the sandbox, against `pd.read_sql` in the user's own process?
+"""How long does a server's query take from the sandbox, against `pd.read_sql`, and what does it cost the user's process?
 
 python -m tests.benchmarks.queries [ROWS] [--write]
 """
@@ -8,8 +8,11 @@ from __future__ import annotations
 import os
 import statistics
 import time
+from concurrent.futures import ProcessPoolExecutor
+from multiprocessing import get_context
 
 import pandas as pd
+import psutil
 import sqlalchemy
 
 import hexdag_lab as hx
@@ -18,6 +21,7 @@ from tests.benchmarks.page import command, machine
 from tests.postgres import DRIVERS, running_postgres
 
 ROUNDS = 5
+SAMPLE_SECONDS = 0.02
 SALES = """
 create table sales as select id, timestamp '2026-01-01' + id * interval '1 minute' as sold_at,
     (array['north', 'south', 'east', 'west'])[id % 4 + 1] as region, id % 20 as units,
@@ -31,14 +35,24 @@ def answer(shop):
 """
 
 
-def seconds_from_sandbox(engine: sqlalchemy.Engine) -> float:
+def from_sandbox(url: str) -> tuple[float, float]:
+    """Return the seconds of a query, and the megabytes by which this process has grown at most."""
     model = in_turn(ToolCall("run_python", {"code": ANSWER}), "These are the times.")
+    process = psutil.Process()
     with ScriptedEndpoint(model) as server, hx.Lab(store="memory://") as lab:
         lab.add_agent(hx.LLMAgent("analyst", model="scripted", url=server.url, python=True))
-        return float(statistics.median(lab.start(goal="How long?", inputs={"shop": engine}).wait(600)["answer"]))
+        run = lab.start(goal="How long?", inputs={"shop": sqlalchemy.create_engine(url)})
+        while not server.asked:  # by then the lab has started, and has read the schema
+            time.sleep(SAMPLE_SECONDS)
+        before = peak = process.memory_info().rss
+        while run.status == "RUNNING":
+            peak = max(peak, process.memory_info().rss)
+            time.sleep(SAMPLE_SECONDS)
+        return float(statistics.median(run.wait(600)["answer"])), (peak - before) / 1e6
 
 
-def seconds_of_read_sql(engine: sqlalchemy.Engine) -> float:
+def seconds_of_read_sql(url: str) -> float:
+    engine = sqlalchemy.create_engine(url)
     seconds = []
     for _ in range(ROUNDS):
         start = time.perf_counter()
@@ -49,13 +63,20 @@ def seconds_of_read_sql(engine: sqlalchemy.Engine) -> float:
 
 def table(rows: int) -> str:
     load = os.getloadavg()[0]
-    lines = [f"| {rows:,} rows of five columns | from the sandbox | `pd.read_sql` | ratio | goal |", "| --- " * 5 + "|"]
-    with running_postgres() as postgres:
-        database = postgres.new_database(SALES.format(rows=rows))
-        for driver in DRIVERS:
-            engine = sqlalchemy.create_engine(postgres.url(database, driver=driver))
-            plain, confined = seconds_of_read_sql(engine), seconds_from_sandbox(engine)
-            lines.append(f"| {driver} | {confined:.2f} s | {plain:.2f} s | {confined / plain:.2f}x | 1.5x |")
+    heading = (
+        "| rows of five columns | driver | from the sandbox | `pd.read_sql` | ratio | the kernel grows by | goal |"
+    )
+    lines = [heading, "| --- " * 7 + "|"]
+    # Each figure has a new process, since memory that an earlier one has freed would hide the growth.
+    with running_postgres() as postgres, ProcessPoolExecutor(1, get_context("spawn"), max_tasks_per_child=1) as pool:
+        for count in (rows, 2 * rows):
+            database = postgres.new_database(SALES.format(rows=count))
+            for driver in DRIVERS:
+                url = postgres.url(database, driver=driver)
+                plain = pool.submit(seconds_of_read_sql, url).result()
+                confined, growth = pool.submit(from_sandbox, url).result()
+                figures = f"{confined:.2f} s | {plain:.2f} s | {confined / plain:.2f}x | {growth:.0f} MB"
+                lines.append(f"| {count:,} | {driver} | {figures} | 1.3x, 60 MB |")
     return "\n".join([f"{machine(load)}.", "", *lines])
 
 

@@ -227,6 +227,8 @@ def proposed_finding(view: RunView, proposal: str) -> NodeFinding:
     code_answer = answer_reviews.answer_in(record)
     finding["assumptions"] = box_of_proposal(code_answer, answer.node)
     finding["cautions"] += _describe_dropped(code_answer)
+    if (tried := tried_answer(state, record)) is not None:
+        finding["cautions"] += _describe_filtered(tried.files, is_hidden=answer.is_hidden)
     if not answer.is_hidden:
         _mark_numbers(finding, code_answer.unsupported or ())
     result = [] if answer.is_hidden else _tried_result(view, record)

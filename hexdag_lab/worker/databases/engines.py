@@ -176,7 +176,7 @@ def _unlike_new(names: list[str], kind: ServerKind, *, is_connection: bool) -> R
     problem = f"{owner} has its own {listed(names)}, which a query on a new connection would not see"
     fixes = {
         UNCOMMITTED_WRITES: "call commit() or rollback()",
-        TEMPORARY_TABLES: "give their rows as a table, and drop them",
+        TEMPORARY_TABLES: "drop the temporary tables, and give their rows as a DataFrame",
     }
     advice = [fixes[name] for name in names if name in fixes]
     if set(names) - fixes.keys():

@@ -16,7 +16,7 @@ _VARIABLES = (
     "group_concat_max_len", "default_week_format", "sql_select_limit", "system_versioning_asof",
 )  # fmt: skip
 _WRITES = ("insert", "insert_select", "update", "update_multi", "delete", "delete_multi", "replace", "load")
-_OWN_VARIABLES = "own variables"
+_OWN_VARIABLES = "variables"
 
 
 class MySql(ServerKind):
@@ -50,14 +50,15 @@ class MySql(ServerKind):
                 ("max_statement_time", seconds) if is_mariadb else ("max_execution_time", ceil(1000 * seconds))
             )
             connection.exec_driver_sql(f"set {name} = least({limit}, if(@@{name} > 0, @@{name}, {limit}))")
+        connection.exec_driver_sql("set autocommit = 0")  # also the driver's own
         with super().start(connection, sql, params, seconds) as rows:
             yield rows
 
     def canceller(self, connection: Any, connect: Callable[[], Any]) -> Callable[[], object]:
         number = connection.exec_driver_sql("select connection_id()").scalar()
 
-        def kill() -> None:  # any account may end its own connections
+        def kill() -> None:  # any account may end its own queries
             with connect() as other:
-                other.exec_driver_sql(f"kill {number:d}")
+                other.exec_driver_sql(f"kill query {number:d}")
 
         return kill

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from datetime import UTC, date, datetime
+from functools import partial
 from math import ceil, inf
 from time import monotonic
 from typing import Any
@@ -78,10 +79,17 @@ where lanname not in ('internal', 'c') and substring(lower(proname) from '[a-z0-
 union all select pg_get_viewdef(oid) from pg_class
 where relkind = 'v' and substring(lower(relname) from '[a-z0-9_]+') = any(string_to_array(%s, ' '))
 """
+#: psycopg2's values for infinite dates, by the oids of date, timestamp and timestamptz
+_INFINITIES: dict[int, dict[str, date]] = {
+    1082: {"-infinity": date.min, "infinity": date.max},
+    1114: {"-infinity": datetime.min, "infinity": datetime.max},  # noqa: DTZ901 (it has no zone)
+    1184: {"-infinity": datetime.min.replace(tzinfo=UTC), "infinity": datetime.max.replace(tzinfo=UTC)},
+}
 
 
 class PostgreSql(ServerKind):
     is_guarded = True
+    has_cursors = True
     default_port = "5432"
     settings_advice = 'put that into the engine, as with connect_args={"options": "-c search_path=eu"}'
 
@@ -106,6 +114,9 @@ class PostgreSql(ServerKind):
             driver.autocommit = False
         if hasattr(driver, "prepare_threshold"):  # behind a pooler, a prepared statement would outlive the connection
             driver.prepare_threshold = None
+        if hasattr(driver, "register_in_adapter"):  # pg8000 would give infinite dates as texts
+            for oid, limits in _INFINITIES.items():
+                driver.register_in_adapter(oid, partial(_read_date, limits, driver.pg_types[oid]))
 
         statements = _TimedStatements(cursor, min(seconds, account_seconds))
         cursor.execute("set transaction read only")
@@ -187,32 +198,29 @@ class _TimedStatements:
         return rows
 
 
+def _read_date(infinities: Mapping[str, date], read_finite: Callable[[str], date], text: str) -> date:
+    return infinities.get(text) or read_finite(text)
+
+
 def _accept_infinity(adapters: Any) -> None:
-    """Let psycopg 3 read infinite dates like psycopg2, as the first and the last. That is too slow for every query.
+    """Let psycopg 3 read infinite dates. That is too slow for every query.
 
     See https://www.psycopg.org/psycopg3/docs/advanced/adapt.html#example-handling-infinity-date"""
     from psycopg.adapt import Loader  # the user's own package
     from psycopg.pq import Format
 
-    def accepting(usual: Any, first: date, last: date) -> type[Loader]:
-        class Accepting(Loader):
-            def __init__(self, oid: int, context: Any = None) -> None:
-                super().__init__(oid, context)
-                self._usual = usual(oid, context)
+    usual_loaders = {oid: adapters.get_loader(oid, Format.TEXT) for oid in _INFINITIES}
 
-            def load(self, data: Any) -> Any:
-                return {b"-infinity": first, b"infinity": last}.get(bytes(data)) or self._usual.load(data)
+    class InfinityLoader(Loader):
+        def __init__(self, oid: int, context: Any = None) -> None:
+            super().__init__(oid, context)
+            self._usual = usual_loaders[oid](oid, context)
 
-        return Accepting
+        def load(self, data: Any) -> Any:
+            return _INFINITIES[self.oid].get(str(data, "ascii")) or self._usual.load(data)
 
-    limits = {
-        "date": (date.min, date.max),
-        "timestamp": (datetime.min, datetime.max),  # noqa: DTZ901 (it has no zone)
-        "timestamptz": (datetime.min.replace(tzinfo=UTC), datetime.max.replace(tzinfo=UTC)),
-    }
-    for name, (first, last) in limits.items():
-        usual = adapters.get_loader(adapters.types[name].oid, Format.TEXT)
-        adapters.register_loader(name, accepting(usual, first, last))
+    for oid in _INFINITIES:
+        adapters.register_loader(oid, InfinityLoader)
 
 
 def _refuse_resets(sql: str, rows_of: Callable[..., Sequence[Any]]) -> None:

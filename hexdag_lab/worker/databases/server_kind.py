@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from typing import Any, NamedTuple
 
-from .location import Params
+from .location import Params, QueryFailed
 lazy from .parameters import bind
 
 TEMPORARY_TABLES = "temporary tables"
@@ -44,6 +44,7 @@ class ServerKind:
     """Each method takes a `Connection` of SQLAlchemy."""
 
     is_guarded = False  #: whether `start` keeps any query from writing
+    has_cursors = False  #: whether the server rests between two fetches
     default_port = ""
     settings_advice = 'set that in a listener for the engine\'s event "connect"'
 
@@ -55,7 +56,6 @@ class ServerKind:
     def start(self, connection: Any, sql: str, params: Params | None, seconds: float) -> Iterator[Rows]:
         """Begin one statement, which the server ends after `seconds` if it can. Nothing is committed."""
         if _has_autocommit(connection):
-            connection.rollback()
             connection.dialect.set_isolation_level(connection.connection, connection.default_isolation_level)
         options = {"stream_results": True, "no_parameters": True}  # most drivers would otherwise hold all rows
         values = None
@@ -63,8 +63,14 @@ class ServerKind:
             sql, values = bind(sql, params, dialect=connection.dialect.name, paramstyle=connection.dialect.paramstyle)
             options["no_parameters"] = False
         result = connection.exec_driver_sql(sql, values or None, execution_options=options)
-        description = result.cursor.description if result.returns_rows else ()
-        yield Rows(result.fetchmany, lambda: description)
+        if not result.returns_rows:
+            raise QueryFailed("the statement has no rows, and a query may only read")
+        description = result.cursor.description
+        try:
+            yield Rows(result.fetchmany, lambda: description)
+        finally:
+            with suppress(Exception):  # rows that were left unread end with the error of their cancelled query
+                result.cursor.close()  # `result.close` would log that error
 
     def canceller(self, connection: Any, connect: Callable[[], Any]) -> Callable[[], object]:
         """Return a function with which another thread ends a connection's statement. `connect` opens another one."""

@@ -97,7 +97,12 @@ class ServerQuery:
             self._stop_server = given.kind.canceller(connection, partial(own_connection, given.engine))
             self._check_cancelled()
             with given.kind.start(connection, self._sql, self._params, self._seconds) as rows:
-                self._send_rows(rows, send_batch)
+                try:
+                    self._send_rows(rows, send_batch)
+                except QueryFailed, OSError:  # a driver that streams would read all further rows before it closes
+                    if not given.kind.has_cursors:
+                        _attempt(self._stop_server)
+                    raise
                 zone = given.session.zone if given.session else ""
                 names = [column[0] for column in rows.description()]
                 scales = [column[5] for column in rows.description()]
@@ -147,7 +152,6 @@ class ServerQuery:
         except Exception as error:
             cause = getattr(error, "orig", error)
             if not isinstance(cause, engine.dialect.loaded_dbapi.Error):
-                self._end_unread_rows()
                 raise
             if connection.invalidated or engine.dialect.is_disconnect(cause, driver, None):
                 connection.invalidate()
@@ -156,11 +160,6 @@ class ServerQuery:
         finally:
             self._stop_server = None
             _attempt(stack.close)
-
-    def _end_unread_rows(self) -> None:
-        """A driver that streams would read all further rows before it closes its connection."""
-        if self._stop_server is not None and not self._given.kind.is_guarded:
-            _attempt(self._stop_server)
 
 
 class GivenServer(Location):

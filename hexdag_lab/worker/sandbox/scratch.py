@@ -179,7 +179,9 @@ class Scratch:
             outcome = self._outcome_of(got, attempt, is_call=function is call_function)
             files = given.add_to(outcome.files)
             if files is not None and self._servers and function is call_function:
-                files = replace(files, ran_at=time.time(), filtered_tables=filtered_tables)
+                files = replace(files, ran_at=time.time())
+            if files is not None and filtered_tables:
+                files = replace(files, filtered_tables=filtered_tables)
             return outcome._replace(files=files)
 
     def _run_child(

@@ -132,7 +132,9 @@ class Tries:
         if self.given.paths:  # the model has read their description, also if it has made no try
             reads.append(self.given.files)
         stamps = {(stamp.path, stamp.kind): stamp for files in reads for stamp in files.stamps}
-        return replace(reads[0], stamps=tuple(stamps[key] for key in sorted(stamps))) if reads else NO_FILES
+        filtered_tables = tuple(sorted({table for files in reads for table in files.filtered_tables}))
+        first = next((files for files in reads if files.folder), NO_FILES)
+        return replace(first, stamps=tuple(stamps[key] for key in sorted(stamps)), filtered_tables=filtered_tables)
 
     def call_present_code(self, source: str) -> TriedFunction:
         """Run the code that the node has already. This is a step too."""
@@ -257,7 +259,7 @@ class Tries:
         step["text"] = "\n".join(lines) or prompts.NO_OUTPUT
         step["pictures"] = pictures[:MAX_PLOTS]
         step["lost_files"] = sorted({*step.get("lost_files", ()), *map(masked_text, outcome.lost_files)})
-        if outcome.files is not None and outcome.files.stamps:
+        if outcome.files is not None and (outcome.files.stamps or outcome.files.filtered_tables):
             step["read_files"] = encode(outcome.files)
         step["output"]["printed"] = printed
         step["output"]["seconds"] += outcome.seconds
