@@ -346,6 +346,12 @@ def test_each_driver_binds_parameters_and_reads_infinite_dates(postgres, driver)
     assert rows.map(lambda value: value.year).to_numpy().tolist() == [3 * [year] for year in (2026, 9999, 1)]
 
 
+def test_one_long_decimal_in_a_late_batch_keeps_its_whole_column_exact(postgres, firms):
+    sql = "select case when n = 90 then 12345678901234567891 when n > 1 then n + 0.50 end from generate_series(1, 99) n"
+    column = hx.Database(engine_for(postgres.url(firms))).query(sql).iloc[:, 0]
+    assert [str(column[row]) for row in (0, 1, 89, 98)] == ["None", "2.50", "12345678901234567891", "99.50"]
+
+
 def test_behind_a_pooler_no_statement_and_no_lock_stays(lab, serve, postgres):
     many = """from concurrent.futures import ThreadPoolExecutor
 sql = 'select pg_advisory_lock_shared(7), n from generate_series(1, 2000) n'

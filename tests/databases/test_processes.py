@@ -71,7 +71,7 @@ lab.start(hx.Dag.of(sleeper), inputs={"shop": shop}, run_id="sleeping");""")
                 until(lambda: run.state.nodes["unattended"].state is hx.NodeState.SUCCEEDED, seconds=PATIENCE)
                 assert run.result("unattended") == 43
                 hx.Database(engine_for(url))
-                assert (run.wait(PATIENCE)["total"], team.calls) == (43, calls)
+                assert (lab.attach(run.id).wait(PATIENCE)["total"], team.calls) == (43, calls)
         finally:
             with suppress(ProcessLookupError):
                 os.kill(service, signal.SIGTERM)
@@ -98,7 +98,7 @@ def test_a_cluster_of_ones_own_needs_the_variable_and_its_sandbox_lacks_it(serve
             run, model = ask(lab, serve, hx.Database.from_environment("SHOP_URL"), look)
             assert run.wait(PATIENCE)["answer"] == 3
         finally:
-            client.run(exec, "import os; del os.environ['SHOP_URL']", {})
+            client.run(exec, "import os; os.environ.pop('SHOP_URL', None)", {})
     assert "has it: False" in model.asked[-1].prompt
     assert PASSWORD not in model.asked[-1].prompt
 

@@ -8,6 +8,7 @@ import secrets
 import shutil
 import socket
 import tempfile
+import time
 from collections.abc import Iterable
 from contextlib import closing, suppress
 from pathlib import Path
@@ -46,7 +47,11 @@ def open_socket() -> None:
 
 def _accept(listener: socket.socket, token: str) -> None:
     while True:
-        line = BrokerLine(listener.accept()[0])
+        try:
+            line = BrokerLine(listener.accept()[0])
+        except OSError:  # the user's code may have used up the file descriptors for a while
+            time.sleep(1)
+            continue
         Thread(target=_serve, args=(line, token), name="hexdag-query", daemon=True).start()
 
 

@@ -7,6 +7,7 @@ and some frames for each batch of rows, and then a head with a summary or an err
 from __future__ import annotations
 
 import pickle
+from collections import defaultdict
 from collections.abc import Callable, Sequence
 from contextlib import closing, suppress
 from decimal import Decimal
@@ -19,7 +20,7 @@ from hexdag_lab.model_calls.formats.format import Json
 from .location import Params, QueryFailed
 from .server import ServerUnavailable
 lazy from .parameters import params_from_text, params_to_text
-lazy from .tables import plain_column, table_of
+lazy from .tables import MAX_FLOAT_DIGITS, plain_column, table_of
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -55,19 +56,33 @@ def packed(rows: Sequence[Sequence[Any]]) -> bytes:
 
 
 def read_table(query: Query) -> pd.DataFrame:
-    """Run a query, and return all its rows."""
+    """Run a query, and return all its rows. As much as possible is done while further batches are on their way."""
     rows: list[Sequence[Any]] = []
+    decimal_texts = defaultdict[int, dict[int, list[str | None]]](dict)  # by column, and by the batch's first row
 
     def add_batch(data: bytes) -> None:
-        columns = [_decimals(values) if is_decimal else values for is_decimal, values in pickle.loads(data)]
+        columns = []
+        for position, (is_decimal, values) in enumerate(pickle.loads(data)):
+            if is_decimal:
+                decimal_texts[position][len(rows)] = values
+            columns.append(_numbers(values) if is_decimal else values)
         rows.extend(zip(*columns, strict=True))
 
     summary = query.run(add_batch)
-    return table_of(rows, summary.names, zone=summary.zone, scales=summary.scales)
+    table = table_of(rows, summary.names, zone=summary.zone, scales=summary.scales)
+    for position, batches in decimal_texts.items():
+        if table.dtypes.iloc[position].kind == "O":  # one value needs all its digits, so none may be a float
+            column = table.iloc[:, position].to_numpy(copy=True)
+            for start, texts in batches.items():
+                column[start : start + len(texts)] = [None if text is None else Decimal(text) for text in texts]
+            table.isetitem(position, column)
+    return table
 
 
-def _decimals(texts: Sequence[str | None]) -> list[Decimal | None]:
-    return [None if text is None else Decimal(text) for text in texts]
+def _numbers(texts: Sequence[str | None]) -> list[Any]:
+    """Return floats if these lose no digit, which saves `table_of` most of its time."""
+    kind = float if max(map(len, filter(None, texts))) <= MAX_FLOAT_DIGITS else Decimal
+    return [None if text is None else kind(text) for text in texts]
 
 
 class ForwardedQuery:
