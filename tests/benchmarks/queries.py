@@ -1,4 +1,4 @@
-"""How long does a server's query take from the sandbox, against `pd.read_sql`, and what does it cost the user's process?
+"""How long does a server's query take from the sandbox, against `pd.read_sql`, and how much does the kernel grow?
 
 python -m tests.benchmarks.queries [ROWS] [--write]
 """

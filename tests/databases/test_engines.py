@@ -25,7 +25,8 @@ pytestmark = [*COMPUTES, pytest.mark.server, pytest.mark.slow]
 FIRMS = """
 create table orders as select 1 as amount; create schema eu; create table eu.orders as select 700 as amount;
 create table sales (firm text, sold timestamptz, net numeric(8, 2));
-insert into sales values ('alder', '2026-01-01 00:30+01', 42.5), ('birch', '2026-06-30 23:30Z', 900), ('alder', null, null);
+insert into sales values ('alder', '2026-01-01 00:30+01', 42.5), ('birch', '2026-06-30 23:30Z', 900),
+    ('alder', null, null);
 alter table sales enable row level security; alter table sales force row level security;
 create policy own on sales using (firm = current_setting('app.firm', true));
 create view firm_sales as select * from sales;
