@@ -13,10 +13,10 @@ import hexdag_lab as hx
 from hexdag_lab.lab.notebook.taken_answers import take_answer
 from hexdag_lab.testing.endpoint import in_turn
 from hexdag_lab.worker.databases.database import with_databases
-from tests.agents.llm.computing.kit import APPROVE, COMPUTES, add_analyst
+from tests.agents.llm.computing.kit import APPROVE, add_analyst
 from tests.lab.notebook.asking_kit import compute
 
-from .kit import MORE, PATIENCE, SHOP, SUM, TOTAL, ask, attempts_at
+from .kit import MORE, PATIENCE, SHOP, SUM, TOTAL, ask, attempts_at, computes
 
 CONNECT = {
     "sqlite": "import sqlite3\nshop = sqlite3.connect('my shop é.db')",
@@ -24,12 +24,6 @@ CONNECT = {
     "sqlite in memory": "import sqlite3\nshop = sqlite3.connect(':memory:')",
     "duckdb": "import duckdb\nshop = duckdb.connect('shop.duckdb')",
 }
-
-
-def computes(test):
-    for mark in (*COMPUTES, pytest.mark.slow):
-        test = mark(test)
-    return test
 
 
 @pytest.fixture
@@ -88,6 +82,20 @@ def test_an_agent_changes_no_file_and_reads_no_other(lab, serve, connect, kind):
     assert run.wait(PATIENCE)["answer"] == 3
     assert "These have passed: []" in model.asked[-1].prompt
     assert contents() == before
+
+
+@computes
+def test_a_lazily_imported_connection_is_asked_about_and_taken(notebook, team, connect, monkeypatch):
+    connect("sqlite")
+    Path("lazy_shop.py").write_text(CONNECT["sqlite"])
+    monkeypatch.syspath_prepend(Path.cwd())
+    notebook.cells(team.first_cell(), "lazy from lazy_shop import shop")
+    notebook.cell(TOTAL, "total")
+    assert notebook.get(f"total.result({PATIENCE})") == 3
+    assert (
+        "hx.Database(shop)" in take_answer(notebook.get("total._run.state"), "total", [], notebook.shell.user_ns).cell
+    )
+    sys.modules.pop("lazy_shop").shop.close()
 
 
 def shop_file():

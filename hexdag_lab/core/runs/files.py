@@ -46,6 +46,7 @@ class Files:
         ran_at: When an answer has read what cannot be watched, such as the clock, in unix seconds; else 0.
         variables: The environment variables that its code names, each with its `pinned.variable_digest`.
         cut_results: The tools of whose results its agent's model has got only a part, so that it has not read them all.
+        filtered_tables: The tables of servers that an answer has read, and of which row security shows only some rows.
     """
 
     stamps: tuple[Stamp, ...] = ()
@@ -55,6 +56,7 @@ class Files:
     ran_at: float = 0.0
     variables: tuple[tuple[str, str], ...] = ()
     cut_results: tuple[str, ...] = ()
+    filtered_tables: tuple[str, ...] = ()
 
     @property
     def paths(self) -> tuple[str, ...]:
