@@ -13,7 +13,7 @@ import logging
 import math
 import secrets
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from datetime import timedelta
 from pathlib import Path
 from typing import Any
@@ -126,7 +126,7 @@ def _answer_with(request: HTTPServerRequest, cookie: str) -> None:
 
 PROOF_COOKIE = "hexdag-login"
 _log = logging.getLogger(__name__)
-_set_current_user = BasicLoginHandler.set_current_user
+_set_current_user: Callable[[BasicLoginHandler, str], None] = BasicLoginHandler.set_current_user
 
 
 class Passwords(dict[str, str]):

@@ -324,7 +324,7 @@ def with_declared_files(task: Task, files: Files | None) -> Files | None:
     declared = stamps_of(CallWatch(task.files, own_process=False).reads(disk), folder, disk)
     stamps = {(stamp.path, stamp.kind): stamp for stamp in (*declared, *files.stamps)}
     sorted_stamps = tuple(stamps[key] for key in sorted(stamps))
-    return Files(sorted_stamps, folder, site.host, site.home, files.ran_at, filtered_tables=files.filtered_tables)
+    return replace(files, stamps=sorted_stamps, folder=folder, host=site.host, home=site.home)
 
 
 def stamps_of(reads: Mapping[FileRead, bool], folder: str, disk: Disk) -> tuple[Stamp, ...]:

@@ -385,7 +385,10 @@ class ConfinedAttempt:
         if reply.report.stamps is None or site is None:
             return None
         stand_in = f"{got.folder}/root"
-        stamps = [Stamp(path.removeprefix(stand_in), *rest) for path, *rest in reply.report.stamps]
+        stamps = [
+            Stamp(path.removeprefix(stand_in), digest, stat, kind, file_count)
+            for path, digest, stat, kind, file_count in reply.report.stamps
+        ]
         kept = tuple(stamp for stamp in stamps if readable is None or readable.covers(str(Path(folder, stamp.path))))
         return Files(kept, folder, site.host, site.home) if kept else NO_FILES
 
