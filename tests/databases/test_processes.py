@@ -12,12 +12,13 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.runs.surroundings import with_all_fields
+from hexdag_lab.runtime.pools.local.cluster import OwnCluster
 from hexdag_lab.worker.databases import server_query
 from hexdag_lab.worker.databases.database import with_databases
 from hexdag_lab.worker.databases.server import ServerLocation
 from hexdag_lab.worker.surroundings.process import here
 from tests.agents.llm.computing.kit import COMPUTES
-from tests.lab.connection.test_process import leader
+from tests.lab.connection.leaders import leader
 from tests.notebooks.kernels import Kernel
 from tests.postgres import PASSWORD
 from tests.runtime.kit import until
@@ -78,27 +79,25 @@ lab.start(hx.Dag.of(sleeper), inputs={"shop": shop}, run_id="sleeping");""")
 
 
 @pytest.mark.dask
-def test_a_cluster_of_ones_own_needs_the_variable_and_its_sandbox_lacks_it(serve, postgres, shop, dask, monkeypatch):
-    from distributed import Client
-
+def test_a_cluster_of_ones_own_needs_the_variable_and_its_sandbox_lacks_it(serve, postgres, shop, monkeypatch, request):
     url = postgres.url(shop)
     monkeypatch.setenv("SHOP_URL", url)
-    with hx.Lab(pool=dask, store="memory://") as lab, Client(dask, set_as_default=False) as client:
+    cluster = OwnCluster(workers=1)
+    cluster.start()
+    request.addfinalizer(cluster.stop)
+    with hx.Lab(pool=cluster.address, store="memory://") as lab:
+        look = "import os\nprint('has', 'it:', 'SHOP_URL' in os.environ, vars(shop))"
+        run, model = ask(lab, serve, hx.Database.from_environment("SHOP_URL"), look)
+        assert run.wait(PATIENCE)["answer"] == 3
+        monkeypatch.setenv("LATE_URL", url)
         for given, problem in [
             (engine_for(url), "give hx.Database.from_environment"),
-            (hx.Database.from_environment("SHOP_URL"), "on worker .* SHOP_URL is not set"),
+            (hx.Database.from_environment("LATE_URL"), "on worker .* LATE_URL is not set"),
         ]:
-            run, model = ask(lab, serve, given)
+            run, unasked = ask(lab, serve, given)
             with pytest.raises(hx.RunFailed, match=problem):
                 run.wait(PATIENCE)
-            assert not model.asked
-        client.run(exec, f"import os; os.environ['SHOP_URL'] = {url!r}", {})
-        try:
-            look = "import os\nprint('has', 'it:', 'SHOP_URL' in os.environ, vars(shop))"
-            run, model = ask(lab, serve, hx.Database.from_environment("SHOP_URL"), look)
-            assert run.wait(PATIENCE)["answer"] == 3
-        finally:
-            client.run(exec, "import os; os.environ.pop('SHOP_URL', None)", {})
+            assert not unasked.asked
     assert "has it: False" in model.asked[-1].prompt
     assert PASSWORD not in model.asked[-1].prompt
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import os
 import signal
 import subprocess
@@ -16,9 +15,9 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.lab.connection import launch
-from hexdag_lab.runtime.journal import store_schema
-from hexdag_lab.runtime.stores import store_of
 from tests.runtime.kit import alive, until
+
+from .leaders import leader
 
 pytestmark = pytest.mark.process
 
@@ -31,19 +30,6 @@ def store(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[str]:
     yield url
     if (tmp_path / ".hexdag" / "lab.db").exists() and (pid := leader(url)):
         os.kill(pid, signal.SIGKILL)
-
-
-def leader(url: str) -> int:
-    """The process id of whoever leads; 0 if nobody does."""
-
-    async def look() -> str | None:
-        store = store_of(url)
-        await store.open()
-        holder = await store.holder(store_schema.LEADER)
-        await store.close()
-        return holder
-
-    return int((asyncio.run(look()) or ":0").split(":")[1])
 
 
 def one() -> int:
