@@ -37,9 +37,9 @@ from hexdag_lab.runtime.artifacts.results import Tell
 from hexdag_lab.runtime.publish.feed import Feed
 from hexdag_lab.runtime.thread import result
 from hexdag_lab.serialization import preview as previewing
+lazy from hexdag_lab.worker.databases.given_engines import given_engines
 
 from .kernel import deaf_in_cells, in_cell, in_main_thread
-lazy from .connection.engines import may_serve
 
 POLL_INTERVAL = 0.2  #: seconds between looks whether only people are missing
 MAX_PROPOSALS_NAMED = 3
@@ -270,7 +270,7 @@ def is_at_standstill(state: RunState) -> bool:
 
 def _without_login(state: RunState) -> list[str]:
     """Return nodes that wait for a database's server, unless this process is about to serve them."""
-    return [name for route, name in awaited_servers(state).items() if not may_serve(state.run, route)]
+    return [name for route, name in awaited_servers(state).items() if not given_engines.may_serve(state.run, route)]
 
 
 def has_busy_agents(state: RunState) -> bool:

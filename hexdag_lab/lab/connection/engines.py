@@ -65,9 +65,3 @@ def serves_awaited(hmac_key: HmacKey, state: RunState) -> bool:
     """Whether this process has an engine for which a node of a run waits."""
     scope = scope_of(hmac_key, state.run)
     return any(given_engines.can_serve(Route.named(name, scope)) for name in awaited_servers(state))
-
-
-def may_serve(run: str, name: str) -> bool:
-    """Like `serves_awaited`, for one route and a run of any lab."""
-    scopes = [scope for scope in given_engines.scopes() if scope.partition("/")[2] == run]
-    return any(given_engines.can_serve(Route.named(name, scope)) for scope in ("", *scopes))

@@ -53,9 +53,11 @@ class GivenEngines:
             self._bound |= copies
             self._latest |= {(route.scope, route.input): given.engine for route, given in copies.items()}
 
-    def scopes(self) -> set[str]:
+    def may_serve(self, run: str, name: str) -> bool:
+        """Like `can_serve`, for the name of a route and a run of any lab."""
         with self._lock:
-            return {route.scope for route in self._bound}
+            scopes = {route.scope for route in self._bound if route.scope.partition("/")[2] == run}
+            return any(self.can_serve(Route.named(name, scope)) for scope in ("", *scopes))
 
     def can_serve(self, route: Route) -> bool:
         """Whether `engine_for` has an answer, which may be a refusal."""
