@@ -25,6 +25,7 @@ SEEDS = pytest.mark.parametrize("seed", range(either(1, 8)))
 KINDS = ("change", "call", "question")
 WORDS = ("a ", "car ", "are ", "correct", " ", "\n", "no joke\n", "approve ", "reject\n", "/carrot ", "keep ")
 FOCUSED = "[data-decides]:focus"
+NOTEBOOK = ".jp-Notebook, .jp-Notebook :not(.hexdag-workbench)"
 RESTING = "[data-decides][aria-disabled=true]"
 
 
@@ -100,6 +101,11 @@ class Screen(NamedTuple):
 
     def button(self, name):
         return self.view.get_by_role("button", name=name, exact=True).locator("visible=true").first
+
+    def type(self, text):
+        """Type, unless a click has given the keyboard to the notebook, whose own shortcuts would remove the view."""
+        if not self.page.evaluate("notebook => document.activeElement.matches(notebook)", NOTEBOOK):
+            self.page.keyboard.type(text)
 
     def stop_clock(self):
         self.page.clock.pause_at(self.page.evaluate("Date.now()") / 1000 + 5)
@@ -206,7 +212,7 @@ def test_sentences_and_repeated_clicks_decide_only_the_card_that_was_there_first
                 for _ in range(5):
                     near_misses += is_under(screen, spot)
                     page.mouse.click(*spot)
-                    page.keyboard.type(rng.choice(WORDS))
+                    screen.type(rng.choice(WORDS))
                     screen.pass_time(rng.randrange(100, 500))
                     assert desk.decided() == []
         page.clock.resume()

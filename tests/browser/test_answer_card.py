@@ -51,6 +51,7 @@ def test_an_answer_is_sent_back_and_the_next_is_approved_by_keyboard(lab, dashbo
         expect(card.locator(".diff-line.added mark")).to_have_count(0)  # it is highlighted when it comes into sight
         expect(card.get_by_role("region", name="Reviews")).to_contain_text("Give the most")
         expect(page.locator(".decided")).to_contain_text("Sent back by dana")
+        card.get_by_role("button", name="Read the rest of the code").press("Enter")
         card.get_by_role("button", name="2 tries").press("Enter")
         expect(card.locator("[data-role=review]")).to_contain_text("Give the most")
         expect(card.locator(".diff-line.added mark")).to_have_text("max")

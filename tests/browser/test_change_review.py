@@ -217,7 +217,7 @@ def test_remarks_on_steps_are_one_request_for_changes_to_those_nodes(served, run
         page.get_by_role("button", name=f"Remark on {node}").click()
         page.get_by_label(f"What should change in {node}").fill(text)
     page.keyboard.press("Enter")
-    page.get_by_role("button", name="Ask sre for these 2 changes").click()  # it would be gone if Enter had sent them
+    page.get_by_role("button", name="Ask sre for these 2 changes").last.click()  # gone if Enter had sent them
     expect(page.locator("li:has([data-step=cart_logs]) p.step-remark")).to_contain_text(MARKUP)
     assert proposal.requests == (("dana", f"cart_logs: {MARKUP} · root_cause: Too early", ("cart_logs", "root_cause")),)
     assert (page.locator("img").count(), pages.errors) == (0, [])

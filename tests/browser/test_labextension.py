@@ -288,10 +288,10 @@ def test_no_toast_stays_over_the_buttons_of_a_cell(jupyterlab: Any, tmp_path: Pa
     page.set_viewport_size({"width": 1280, "height": 720})
     page.get_by_text(re.compile(r"Python 3.*\| Idle")).first.wait_for(timeout=90_000)
     run_cell(page, 0)
-    approve = page.locator(".hexdag-workbench").get_by_role("button", name="Approve")
-    approve.evaluate("button => button.scrollIntoView({block: 'end'})", timeout=90_000)
+    reject = page.locator(".hexdag-workbench").get_by_role("button", name="Reject")
+    reject.evaluate("button => button.scrollIntoView({block: 'end'})", timeout=90_000)
     expect(page.locator(".hexdag-status")).to_contain_text("1 needs you", timeout=90_000)
-    assert approve.bounding_box()["y"] > 600
+    assert reject.bounding_box()["y"] > 600
     expect(page.locator(".Toastify__toast")).to_have_count(0, timeout=10_000)  # by itself, it would stay for 15 s
 
 
