@@ -19,6 +19,7 @@ _ONLY_AT_START = ("<thought>", "<reasoning>")
 _TAG = re.compile("|".join(map(re.escape, [*_ENDS, *_STARTS])))
 _CODE_OR_TAG = re.compile(rf"(?ms)^ *```.*?^ *```|(?<!`)`[^`\n]+`(?!`)|(?P<tag>{_TAG.pattern})")
 _SENTENCE_BEFORE = re.compile(r"(?:[\w:] |[(“‘])\Z")
+_SENTENCE_END = re.compile(r"\w[.!?]\Z")
 _SENTENCE_AFTER = re.compile(r" [a-z]|[.,;:!?)…”’]|[\"'](?!\w)")
 
 
@@ -52,7 +53,9 @@ def _leading_thoughts(text: str) -> SplitText | None:
     rest = start.string[start.end() :]
     split = _split_at(_ENDS[start[0]], rest) or SplitText(rest, "")
     # As in "<think> and </think> are tags".
-    is_subject = _SENTENCE_AFTER.match(rest) and (split.thoughts == rest or _SENTENCE_AFTER.match(split.answer))
+    has_ended = split.thoughts.endswith("\n") or _SENTENCE_END.search(split.thoughts.rstrip())
+    goes_on = _SENTENCE_AFTER.match(split.answer) and not has_ended
+    is_subject = _SENTENCE_AFTER.match(rest) and (split.thoughts == rest or goes_on)
     return None if is_subject else split
 
 
@@ -87,7 +90,8 @@ def _used_tags(text: str) -> Iterator[re.Match[str]]:
     """Yield the tags that are not merely mentioned."""
     for found in _CODE_OR_TAG.finditer(text):
         before = text[max(0, found.start() - 2) : found.start()]
-        if found["tag"] and not _SENTENCE_BEFORE.search(before) and not _SENTENCE_AFTER.match(text, found.end()):
+        is_in_sentence = _SENTENCE_BEFORE.search(before) or _SENTENCE_AFTER.match(text, found.end())
+        if found["tag"] and (_SENTENCE_END.search(before) or not is_in_sentence):
             yield found
 
 
