@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import codecs
 import fcntl
 import os
 import re
@@ -11,7 +12,7 @@ import warnings
 from contextlib import suppress
 from pathlib import Path
 
-from hexdag_lab.core.base.encoding import decode_text, encode_like, line_number
+from hexdag_lab.core.base.encoding import decode_text, encode_like, lenient_text, line_number
 from hexdag_lab.core.base.errors import HexdagError, Refused, SchemaError
 from hexdag_lab.core.base.field_types import encodable
 from hexdag_lab.core.base.secrets import masked_words
@@ -33,6 +34,8 @@ from .connection.connection import Connection
 
 MAX_BYTES = 4 * (MAX_RULES + 1)  #: no character, line end or byte-order mark takes more than four
 _CONFLICT_MARK = re.compile(r"^(<{7,}|>{7,}|\|{7,})( |$)", re.MULTILINE)  # "=======" may underline a heading
+#: In UTF-16, a line ends with two bytes. Those of Gurmukhi and Gujarati have a 0x0a in every second place.
+_ONE_BYTE_LINE_END = re.compile(rb"[^\0\n]{3}\n+\Z")
 _SHORTEN = "shorten it, and give longer documents to a question as a Path"
 _SAVE_AGAIN = "save it as plain text in UTF-8"
 
@@ -80,6 +83,7 @@ def _decoded(path: Path, data: bytes) -> str:
     """Return the text of the file, with its own line ends."""
     if len(data) > MAX_BYTES:
         raise _too_long(path)
+    _check_last_line(path, data)
     try:
         text = decode_text(data, fix=_SAVE_AGAIN)
     except SchemaError as error:
@@ -89,6 +93,14 @@ def _decoded(path: Path, data: bytes) -> str:
         problem = f"{path}, line {line_number(lines, mark.start())}: a merge has left a conflict"
         raise Refused(problem, rule="rules", fix="keep the lines that are right, and delete the conflict's marks")
     return text
+
+
+def _check_last_line(path: Path, data: bytes) -> None:
+    """Refuse what `echo … >>` has added to a file in UTF-16. It may decode without an error, as Chinese letters."""
+    if data.startswith(codecs.BOM_UTF16_LE) and _ONE_BYTE_LINE_END.search(data):
+        text = lenient_text(data)
+        problem = f"{path}, line {line_number(text, len(text))}: it is not in UTF-16, like the lines above it"
+        raise Refused(problem, rule="rules", fix="type that line again in an editor, and save the file as UTF-8")
 
 
 def _with_newlines(text: str) -> str:

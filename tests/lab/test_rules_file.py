@@ -218,6 +218,13 @@ def test_which_prose_has_changed(old, new, changes):
     assert changed_lines(prose_of(old), prose_of(new, ["Its own  note"])) == changes
 
 
+@pytest.mark.parametrize("text", ["Net.\n", "Net: ਕੁੱਲ", "કુલ", "合计以上"])
+def test_a_file_in_utf_16_may_end_with_any_letters(tmp_path, text):
+    path = tmp_path / "rules.md"
+    path.write_bytes(text.encode("utf-16"))
+    assert read_file(path, "").text == text
+
+
 def test_a_file_from_windows_reads_like_any_other(tmp_path):
     (tmp_path / "rules.md").write_bytes(f"\ufeff{IGNORED}\r\n{IGNORED}\r\n".encode())
     assert read_file(tmp_path / "rules.md", "").text == f"{IGNORED}\n{IGNORED}\n"
@@ -234,11 +241,24 @@ def test_a_file_from_windows_reads_like_any_other(tmp_path):
         (f"{IGNORED}\r• **{KEY[1]}** `refunds = “x”`".encode(), "'x' in line 2"),
         ("Net.\rIn €.".encode("cp1252"), "line 2: byte 0x80 is not UTF-8"),
         (b"Net.\r\n" + "In euros.\r\n".encode("utf-16-le"), "line 2: it has NUL"),
+        ("Net.\r\n".encode("utf-16") + b"In euros.\n", "line 2: it is not in UTF-16"),
+        ("Net.\r\n".encode("utf-16") + "In €.\r\n".encode(), "line 2: it is not in UTF-16"),
         ("Net.".encode("utf-16-le"), "line 1: it has NUL"),
         ("Net.".encode("utf-32"), "line 1: it has NUL"),
         (CONFLICT.encode(), "line 2: a merge has left a conflict"),
     ],
-    ids=["long", "two lines", "two forms", "cp1252", "appended UTF-16", "no mark", "UTF-32", "conflict"],
+    ids=[
+        "long",
+        "two lines",
+        "two forms",
+        "cp1252",
+        "appended UTF-16",
+        "even UTF-8",
+        "odd UTF-8",
+        "no mark",
+        "UTF-32",
+        "conflict",
+    ],
 )
 def test_a_bad_file_is_refused_but_disturbs_no_run_without_an_analyst(tmp_path, data, problem):
     path = tmp_path / "rules.md"
