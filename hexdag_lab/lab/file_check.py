@@ -101,7 +101,7 @@ def _changed_variable(state: RunState, files: Files) -> str | None:
 
 def changed_file(connection: Connection, record: NodeRecord) -> str:
     """Return how the files or variables of a result differ in this notebook, as in "data/a.csv changed"."""
-    if record.files is None:
+    if record.files is None or not record.files.is_watched:
         return record.changed_file
     why = changed_variable(record.files.variables, os.environ) or _change_here(record.files, Disk(connection.site))
     return record.changed_file if why is None else why

@@ -46,6 +46,7 @@ class Files:
         ran_at: When an answer has read what cannot be watched, such as the clock, in unix seconds; else 0.
         variables: The environment variables that its code names, each with its `pinned.variable_digest`.
         cut_results: The tools of whose results its agent's model has got only a part, so that it has not read them all.
+        is_watched: False if its files are not known, and this record is only there for `cut_results`.
     """
 
     stamps: tuple[Stamp, ...] = ()
@@ -55,6 +56,7 @@ class Files:
     ran_at: float = 0.0
     variables: tuple[tuple[str, str], ...] = ()
     cut_results: tuple[str, ...] = ()
+    is_watched: bool = True
 
     @property
     def paths(self) -> tuple[str, ...]:
@@ -65,6 +67,11 @@ class Files:
         """Whether all that both attempts have read was the same."""
         digests = {(stamp.path, stamp.kind): stamp.digest for stamp in (other.stamps if other else ())}
         return all(digests.get((stamp.path, stamp.kind), stamp.digest) == stamp.digest for stamp in self.stamps)
+
+
+def unwatched(cut_results: tuple[str, ...]) -> Files | None:
+    """Return the `Files` of a result whose files cannot be watched. Its cut results have to be told all the same."""
+    return Files(cut_results=cut_results, is_watched=False) if cut_results else None
 
 
 NO_FILES = Files()

@@ -610,7 +610,7 @@ class RunView:
             entry.spec.code.digest.hex() if entry else "", str(rec.failure or ""),
             rec.failure.trace if rec.failure else "", not rec.in_pool,
             rec.reuse.origin or None, rec.reuse.why or None, rec.code, rec.why_stale or None, rec.set_by or None,
-            files.paths if files else (), files is not None or not made, outdated,
+            files.paths if files else (), files.is_watched if files else not made, outdated,
             rec.items.progress if entry and entry.spec.each else None, self._calls_of(name),
         )  # fmt: skip
         if not is_stage(self.state, name):

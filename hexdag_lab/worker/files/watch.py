@@ -19,7 +19,7 @@ from stat import S_ISDIR, S_ISREG
 from typing import Any
 
 from hexdag_lab.core.runs.attempt import Task
-from hexdag_lab.core.runs.files import NO_FILES, PATTERNS, Files, Stamp, StampKind
+from hexdag_lab.core.runs.files import NO_FILES, PATTERNS, Files, Stamp, StampKind, unwatched
 from hexdag_lab.core.runs.pinned import variable_digest
 from hexdag_lab.core.runs.surroundings import RunNotice
 
@@ -266,13 +266,16 @@ class Watch(CallWatch):
     def files(self) -> Files | None:
         """The files and environment variables that the attempt has read; None if its files cannot be watched."""
         files = self._read_files()
-        if files is not None and self.cut_results:
-            files = replace(files, cut_results=tuple(sorted(self.cut_results)))
+        cut_results = tuple(sorted(self.cut_results))
+        if files is None:
+            return unwatched(cut_results)
+        if cut_results:
+            files = replace(files, cut_results=cut_results)
         # A variable that the node or its `setup=` has set is no input.
         given = {name: value for name, value in self._variables.items() if os.environ.get(name) == value}
         digests = ((name, variable_digest(name, value)) for name, value in given.items())
         variables = tuple((name, digest) for name, digest in digests if digest is not None)
-        return replace(files, variables=variables) if files is not None and variables else files
+        return replace(files, variables=variables) if variables else files
 
     def _read_files(self) -> Files | None:
         if self._task.computation is not None and self._task.memo is None and self._task.failure is None:

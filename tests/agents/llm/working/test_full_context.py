@@ -1,5 +1,6 @@
 """After a server has refused a conversation as too long, the model's copy of what it has read is cut."""
 
+import socket
 from itertools import groupby, pairwise
 
 import pytest
@@ -226,6 +227,22 @@ def test_the_mark_outlives_a_replay_and_goes_with_a_whole_reading(lab, serve):
     run.rerun("order").wait(60)
     run.wait(60)
     assert cautions(run, "order") == ""
+
+
+def test_a_result_from_another_machine_has_the_mark_too(lab, serve, monkeypatch, tmp_path):
+    saved_page = tmp_path / "page.txt"
+
+    @hx.tool(read_only=True)
+    def fetch(size: int) -> str:
+        """Return a saved page."""
+        return saved_page.read_text()
+
+    saved_page.write_text(page(150_000))
+    monkeypatch.setattr(socket, "gethostname", lambda: "elsewhere")
+    run = started(lab, researcher(serve(reading_in_part), [fetch]))
+    run.wait(60)
+    assert CUT in cautions(run, "order")
+    assert not run.nodes["order"].files_watched
 
 
 def test_a_map_is_marked_for_the_cut_of_an_item(lab, serve):
