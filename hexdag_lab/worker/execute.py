@@ -46,6 +46,7 @@ from .agent_node import Given
 from .calls import (
     call_callback,
     call_condition_of_map,
+    check_given_paths,
     named_arguments,
     sample_of,
     skip_reason,
@@ -247,6 +248,7 @@ class _Attempt:
                 arguments = read_arguments(task, params, self._upstream, services)
                 checkpoint = _read_checkpoint(task, services)
                 earlier_items = {} if task.each is None else map_attempt.earlier_outcomes(task.each, services.fetch)
+            check_given_paths(task, arguments, services)
             metrics = _earlier_metrics(task, services)
             if is_sampled:
                 arguments = sample_of(loaded, task, arguments)

@@ -248,6 +248,25 @@ def test_the_files_of_a_worker_on_another_machine_are_not_watched(lab: hx.Lab, m
     assert (run.nodes["load"].files_watched, run.stale) == (False, {})
 
 
+@pytest.mark.parametrize("given", [DATA, [DATA], {"sales": DATA}])
+def test_a_relative_path_as_an_input_fails_in_another_folder(lab: hx.Lab, given: Any) -> None:
+    def leave() -> Path:
+        os.chdir("data")  # the inline pool shares the process's folder
+        return Path("a.txt")
+
+    def from_above(leave: Path, whole: Path) -> str:
+        return leave.read_text() + whole.read_text()
+
+    def load(from_above: str, paths: Any) -> None:
+        pass
+
+    inputs = {"paths": given, "whole": (DATA / "b.txt").absolute()}
+    run = lab.start(hx.Dag.of(leave, from_above, load), inputs=inputs)
+    with pytest.raises(hx.RunFailed, match=r"the input paths names data in .*give the path's \.absolute"):
+        run.wait(60)
+    assert run.result("from_above") == "12"
+
+
 # -- threads and processes
 
 

@@ -10,6 +10,7 @@ from pathlib import Path
 from hexdag_lab.core.base.errors import NoRetry, Refused
 from hexdag_lab.core.runs.files import NO_FILES, Files, LabLocation, StampKind
 from hexdag_lab.serialization.data_sources import PathOrDatabase, paths_of
+from hexdag_lab.worker.calls import check_folder
 from hexdag_lab.worker.files.given import Contents, check_path, contents_of
 from hexdag_lab.worker.files.stamps import Disk, signature_of_all, working_directory
 from hexdag_lab.worker.files.watch import FileRead, stamps_of
@@ -68,17 +69,7 @@ def check_sources(
     for variable, group in sources.items():
         for path in (path for source in group for path in paths_of(source)):
             try:
-                _check_folder(path, variable, site, services)
+                check_folder(path, variable, site, services)
                 check_path(path, own, f"the input {variable}", place=f" on worker {services.worker}")
             except Refused as refusal:
                 raise NoRetry(refusal) from None
-
-
-def _check_folder(path: str, variable: str, site: LabLocation | None, services: WorkerServices) -> None:
-    """Refuse a relative path on a worker in another folder than the owner's, where it may name other files."""
-    has_followed_owner = services.surroundings is not None  # also if the folder was renamed since
-    if Path(path).is_absolute() or has_followed_owner or site is None or site.folder in ("", working_directory()):
-        return
-    text = f"the input {variable} names {path} in {site.folder}"
-    text += f", but worker {services.worker} runs in {working_directory()}"
-    raise Refused(text, rule="question-input", fix="give the path's .absolute(), or start the worker in that folder")
