@@ -211,7 +211,7 @@ class Analysis:
             definition = self._tries.without_code(self._as_result(reply))
         if allowance.left and (corrections := self._corrections(definition, reply)):
             return "\n".join([*corrections, prompts.REPLY_AGAIN])
-        calls.check_evidence()
+        calls.check_evidence(has_inputs=bool(self._inputs))
         tried = await asyncio.to_thread(self._tries.result_to_propose, definition)
         objections = self._propose(definition, tried, reply, calls)
         allowance.renew()

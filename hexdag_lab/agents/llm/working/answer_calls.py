@@ -142,15 +142,18 @@ class AnswerCalls:
         """The calls that have acted, or may have."""
         return [call for call, turn in self._turns if turn.is_action and _may_have_acted(turn)]
 
-    def check_evidence(self) -> None:
+    def check_evidence(self, *, has_inputs: bool = True) -> None:
         """Call this before a reply counts. A model that could not look something up may have made it up.
+
+        Without inputs, a try of the model's own code is no evidence: it returns what the model has written.
 
         Raises:
             HexdagError: If no tool has given a result, and the source of one was down or closed to it.
         """
         if self._scope is None:
             return
-        if self._unavailable and not self._succeeded:
+        has_evidence = bool(self._succeeded if has_inputs else self.used_tools)
+        if self._unavailable and not has_evidence:
             name, line = min(self._unavailable.items())
             problem = f"no tool has given a result, so the model's reply rests on nothing: {name} has raised"
             raise HexdagError(f"{problem} {_shown_error(line, self._scope)}. Mend that, and retry the task")

@@ -9,6 +9,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.testing.endpoint import ToolCall, in_turn
+from hexdag_lab.worker.sandbox.confine import obstacle
 from hexdag_lab.worker.steps.outcomes import is_unavailable
 from tests.agents.conftest import NEEDS_MODELS
 from tests.agents.llm.working.clerks import refund
@@ -97,6 +98,23 @@ def test_a_reply_without_any_result_fails_and_a_retry_looks_it_up_again(lab, ser
 def test_the_result_of_another_tool_is_enough(lab, serve, tmp_path):
     endpoint = serve(in_turn(SEARCH, ToolCall("catalogue"), "8"))
     assert refund(lab, endpoint, [searching(tmp_path), catalogue]).wait(60)["refund"] == "8"
+
+
+@pytest.mark.slow
+@pytest.mark.process
+@pytest.mark.skipif(bool(obstacle()), reason="this machine has no sandbox")
+def test_an_analysts_own_code_is_evidence_only_on_inputs(lab, serve, tmp_path):
+    def ask(name, parameters, inputs):
+        code = ToolCall("run_python", {"code": f"def answer({parameters}):\n    return {parameters or 9}"})
+        endpoint = serve(in_turn(SEARCH, code, "It is 9."))
+        tools = [searching(tmp_path)]
+        lab.add_agent(hx.LLMAgent(name, model="scripted", url=endpoint.url, python=True, tools=tools, votes=False))
+        return lab.start(hx.Dag.of(hx.task(name, "Find the price.", name="answer")), inputs=inputs).wait(60)
+
+    with pytest.raises(hx.RunFailed, match="no tool has given a result"):
+        ask("guesser", "", {})
+    with pytest.warns(UserWarning, match="each of its calls of search has raised"):
+        assert ask("analyst", "price", {"price": 9})["answer"] == 9
 
 
 def test_an_error_that_is_replayed_without_its_cause_still_counts(lab, serve, tmp_path):
