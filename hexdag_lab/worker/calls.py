@@ -4,20 +4,16 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Callable, Mapping, Sequence
-from pathlib import Path
 from reprlib import Repr
 from typing import Any
 
-from hexdag_lab.core.base.errors import NoRetry, Refused, SchemaError
+from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.base.wording import and_more
 from hexdag_lab.core.dag.code.signature.models import is_model
 from hexdag_lab.core.runs.attempt import Task
-from hexdag_lab.core.runs.files import LabLocation
 from hexdag_lab.pickling.ship import LoadedCode, parameters_of
 
 from .agent_node import GivenTask
-from .files.stamps import working_directory
-from .services import WorkerServices
 
 MAX_FAULTS = 5  #: fields that an error names
 _SHORT = Repr()
@@ -50,42 +46,6 @@ def named_arguments(loaded: LoadedCode, task: Task, arguments: dict[str, Any]) -
     if collector and not (_is_parameter(loaded, collector) or isinstance(loaded.fn, GivenTask)):
         arguments.update(arguments.pop(collector, {}))
     return arguments
-
-
-def check_given_paths(task: Task, arguments: Mapping[str, Any], services: WorkerServices) -> None:
-    """Fail a node whose parameters or inputs of the run have a `Path` that would mean another file on this worker.
-
-    A path that a node above has returned is left alone, since that node has run in the workers' folder too."""
-    if task.confined is not None or not _is_in_other_folder(task.site, services):  # a sandbox has a folder of its own
-        return
-    results = {given.param for given in task.inputs if given.up} | {task.collector}
-    for name in sorted(arguments.keys() - results):
-        for path in _paths_in(arguments[name]):
-            try:
-                check_folder(str(path), name, task.site, services)
-            except Refused as refusal:
-                raise NoRetry(refusal) from None
-
-
-def check_folder(path: str, variable: str, site: LabLocation | None, services: WorkerServices) -> None:
-    """Refuse a relative path on a worker in another folder than the owner's, where it may name other files."""
-    if site is None or Path(path).is_absolute() or not _is_in_other_folder(site, services):
-        return
-    text = f"the input {variable} names {path} in {site.folder}"
-    text += f", but worker {services.worker} runs in {working_directory()}"
-    raise Refused(text, rule="question-input", fix="give the path's .absolute(), or start the worker in that folder")
-
-
-def _is_in_other_folder(site: LabLocation | None, services: WorkerServices) -> bool:
-    has_followed_owner = services.surroundings is not None  # also if the folder was renamed since
-    return site is not None and not has_followed_owner and site.folder not in ("", working_directory())
-
-
-def _paths_in(value: object) -> list[Path]:
-    if isinstance(value, dict):
-        value = list(value.values())
-    members = value if isinstance(value, list | tuple | set | frozenset) else [value]
-    return [member for member in members if isinstance(member, Path)]
 
 
 def call_callback(fn: Callable[..., Any], node: Callable[..., Any], arguments: Mapping[str, Any], *first: Any) -> Any:

@@ -20,6 +20,7 @@ from dataclasses import replace
 from functools import partial
 from hashlib import sha256
 from numbers import Integral
+from pathlib import Path
 from typing import Any, NamedTuple
 
 from hexdag_lab.core.base.errors import HexdagError, NoRetry, Refused, SchemaError
@@ -30,7 +31,7 @@ from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.queues.listing import INT_LISTING, LISTING, listing_of
 from hexdag_lab.core.runs.attempt import Input, Task
 from hexdag_lab.core.runs.cases import NewCase
-from hexdag_lab.core.runs.files import Files
+from hexdag_lab.core.runs.files import Files, LabLocation
 from hexdag_lab.core.runs.run import Bookmark
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.pickling import older_python
@@ -46,7 +47,6 @@ from .agent_node import Given
 from .calls import (
     call_callback,
     call_condition_of_map,
-    check_given_paths,
     named_arguments,
     sample_of,
     skip_reason,
@@ -57,6 +57,7 @@ from .calls import (
 from .cell.capture import Cell, NoCell
 from .context import UNCHANGED, AttemptSuspended, CodeBlob, Note, RunContext, SendMessage, Skip
 from .failures import ExplainedFailure, drop_library_frames, failure_of
+from .files.stamps import working_directory
 from .files.watch import Watch
 from .maps import attempt as map_attempt
 from .maps import listening_items
@@ -248,7 +249,7 @@ class _Attempt:
                 arguments = read_arguments(task, params, self._upstream, services)
                 checkpoint = _read_checkpoint(task, services)
                 earlier_items = {} if task.each is None else map_attempt.earlier_outcomes(task.each, services.fetch)
-            check_given_paths(task, arguments, services)
+            _check_given_paths(task, arguments, services)
             metrics = _earlier_metrics(task, services)
             if is_sampled:
                 arguments = sample_of(loaded, task, arguments)
@@ -437,6 +438,42 @@ def read_arguments(
     if task.collector:  # empty if all upstreams that it collects were skipped
         arguments.setdefault(task.collector, dict(sorted(collected.items())))
     return arguments
+
+
+def _check_given_paths(task: Task, arguments: Mapping[str, Any], services: WorkerServices) -> None:
+    """Fail a node whose parameters or inputs of the run have a `Path` that would mean another file on this worker.
+
+    A path that a node above has returned is left alone, since that node has run in the workers' folder too."""
+    if task.confined is not None or not _is_in_other_folder(task.site, services):  # a sandbox has a folder of its own
+        return
+    results = {given.param for given in task.inputs if given.up} | {task.collector}
+    for name in sorted(arguments.keys() - results):
+        for path in _paths_in(arguments[name]):
+            try:
+                check_folder(str(path), name, task.site, services)
+            except Refused as refusal:
+                raise NoRetry(refusal) from None
+
+
+def check_folder(path: str, variable: str, site: LabLocation | None, services: WorkerServices) -> None:
+    """Refuse a relative path on a worker in another folder than the owner's, where it may name other files."""
+    if site is None or Path(path).is_absolute() or not _is_in_other_folder(site, services):
+        return
+    text = f"the input {variable} names {path} in {site.folder}"
+    text += f", but worker {services.worker} runs in {working_directory()}"
+    raise Refused(text, rule="question-input", fix="give the path's .absolute(), or start the worker in that folder")
+
+
+def _is_in_other_folder(site: LabLocation | None, services: WorkerServices) -> bool:
+    has_followed_owner = services.surroundings is not None  # also if the folder was renamed since
+    return site is not None and not has_followed_owner and site.folder not in ("", working_directory())
+
+
+def _paths_in(value: object) -> list[Path]:
+    if isinstance(value, dict):
+        value = list(value.values())
+    members = value if isinstance(value, list | tuple | set | frozenset) else [value]
+    return [member for member in members if isinstance(member, Path)]
 
 
 def _fix_for_old_methods(node_input: Input) -> str:

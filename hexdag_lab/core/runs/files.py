@@ -69,7 +69,7 @@ class Files:
         return all(digests.get((stamp.path, stamp.kind), stamp.digest) == stamp.digest for stamp in self.stamps)
 
 
-def unwatched(cut_results: tuple[str, ...]) -> Files | None:
+def unwatched_files(cut_results: tuple[str, ...]) -> Files | None:
     """Return the `Files` of a result whose files cannot be watched. Its cut results have to be told all the same."""
     return Files(cut_results=cut_results, is_watched=False) if cut_results else None
 

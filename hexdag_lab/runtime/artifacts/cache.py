@@ -16,7 +16,7 @@ from typing import Any
 from hexdag_lab.core.base.serial import dumps, loads
 from hexdag_lab.core.machine.effects import Index
 from hexdag_lab.core.machine.events import NodeKept, NodeSucceeded
-from hexdag_lab.core.runs.files import LabLocation, unwatched
+from hexdag_lab.core.runs.files import LabLocation, unwatched_files
 from hexdag_lab.core.runs.pinned import changed_variable
 from hexdag_lab.core.runs.reuse import Found, Made, Recipe
 from hexdag_lab.ports import Store
@@ -111,7 +111,7 @@ class Cache:
             changed = await asyncio.to_thread(Disk(self._site).change_for_reuse, files, folder or working_directory())
             if changed:
                 return Found(wanted, key, changed_file=changed)
-            files = files if changed is not None else unwatched(files.cut_results)
+            files = files if changed is not None else unwatched_files(files.cut_results)
         preview = loads(row["preview"]) if "preview" in row else None
         made = Made(run, node, int(row["version"]), float(row["seconds"]), event.result, preview)
         self._shipping.key.check_value(made.result, f"the cached result of {node}")

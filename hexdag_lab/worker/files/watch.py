@@ -19,7 +19,7 @@ from stat import S_ISDIR, S_ISREG
 from typing import Any
 
 from hexdag_lab.core.runs.attempt import Task
-from hexdag_lab.core.runs.files import NO_FILES, PATTERNS, Files, Stamp, StampKind, unwatched
+from hexdag_lab.core.runs.files import NO_FILES, PATTERNS, Files, Stamp, StampKind, unwatched_files
 from hexdag_lab.core.runs.pinned import variable_digest
 from hexdag_lab.core.runs.surroundings import RunNotice
 
@@ -268,7 +268,7 @@ class Watch(CallWatch):
         files = self._read_files()
         cut_results = tuple(sorted(self.cut_results))
         if files is None:
-            return unwatched(cut_results)
+            return unwatched_files(cut_results)
         if cut_results:
             files = replace(files, cut_results=cut_results)
         # A variable that the node or its `setup=` has set is no input.

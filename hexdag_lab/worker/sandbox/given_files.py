@@ -10,7 +10,7 @@ from pathlib import Path
 from hexdag_lab.core.base.errors import NoRetry, Refused
 from hexdag_lab.core.runs.files import NO_FILES, Files, LabLocation, StampKind
 from hexdag_lab.serialization.data_sources import PathOrDatabase, paths_of
-from hexdag_lab.worker.calls import check_folder
+from hexdag_lab.worker.execute import check_folder
 from hexdag_lab.worker.files.given import Contents, check_path, contents_of
 from hexdag_lab.worker.files.stamps import Disk, signature_of_all, working_directory
 from hexdag_lab.worker.files.watch import FileRead, stamps_of
