@@ -184,8 +184,14 @@ def test_the_reason_of_a_bare_assert_is_its_line(lab, tmp_path):
     assert run.goal_check.reason == "assert '[1]' in result"
 
 
-def test_none_does_not_meet_the_goal_if_the_check_can_return_a_verdict(lab):
-    wait_unchecked(lab.start(hx.Dag.of(facts), done_when=says_only_yes), "no truth value")
+def ends_in_none(result):
+    assert result
+    return "dollars" in result or None
+
+
+@pytest.mark.parametrize("check", [says_only_yes, ends_in_none])
+def test_none_does_not_meet_the_goal_if_the_check_can_return_a_verdict(lab, check):
+    wait_unchecked(lab.start(hx.Dag.of(facts), done_when=check), "no truth value")
 
 
 def fails(log, times):

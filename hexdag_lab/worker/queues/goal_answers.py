@@ -61,8 +61,9 @@ def _only_asserts(function: Callable[..., Any]) -> bool:
         return False
     steps = list(dis.get_instructions(function))
     has_assert = any(step.argval in (AssertionError, "AssertionError") for step in steps)
-    returned = (before for before, step in pairwise(steps) if step.opname == "RETURN_VALUE")
-    return has_assert and all(value.argrepr == "None" for value in returned)
+    returns = [(before, step) for before, step in pairwise(steps) if step.opname == "RETURN_VALUE"]
+    # A jump brings another value, as in `return is_good or None`.
+    return has_assert and all(before.argrepr == "None" and not step.is_jump_target for before, step in returns)
 
 
 def read_goal_answer(answer: Any) -> CaseCheck:
