@@ -93,6 +93,12 @@ def settle(book):
     return refund(book)
 
 
+@hx.tool
+def settle_quietly(book, failures=1):
+    answer = refund(book, failures)
+    return "sorry" if isinstance(answer, dict) and answer["isError"] else "paid"
+
+
 def test_a_tool_around_a_flagged_call_costs_one_question(lab, book):
     run = start(lab, retrying(settle), book=book)
     assert "Was refund" in request(lab).text
@@ -105,11 +111,25 @@ def test_a_tool_around_a_flagged_call_costs_one_question(lab, book):
     [
         (lambda book: [refund(book), refund(book)], True),
         (lambda book: [settle(book), settle(book)], True),
+        (lambda book: [settle_quietly(book), settle_quietly(book)], True),
+        (lambda book: [settle_quietly(book), refund(book, 1)], True),
+        (lambda book: [refund(book, 1), settle_quietly(book)], True),
+        (lambda book: [settle_quietly(book, 0), settle_quietly(book, 0)], False),
         (lambda book: [refund(book), refund(book, text="again")], False),
         (lambda book: [refund(book, 0), refund(book, 0)], False),
         (lambda book: [hx.tool(send, idempotent=True)(book) for _ in range(2)], False),
     ],
-    ids=["equal", "inside a tool", "other arguments", "no error", "idempotent"],
+    ids=[
+        "equal",
+        "inside a tool",
+        "hidden by a tool",
+        "hidden, then direct",
+        "direct, then hidden",
+        "nothing to hide",
+        "other arguments",
+        "no error",
+        "idempotent",
+    ],
 )
 def test_a_loop_waits_for_a_person_if_its_call_is_equal(lab, book, calls, asks):
     run = start(lab, hx.NodeSpec("work", calls), book=book)
@@ -125,6 +145,22 @@ def test_one_answer_settles_the_repeat_of_a_loop_also_after_a_restart(restartabl
     assert run.wait_for_inbox(PATIENCE) == []
     result(run)
     assert len(lines(book)) == sent
+
+
+@pytest.mark.parametrize(("answer", "sent"), [("it was done", 1), ("run it again", 2), ("it failed", 1)])
+def test_one_answer_settles_an_error_that_a_tool_has_hidden(lab, book, answer, sent):
+    run = start(lab, hx.NodeSpec("work", lambda book: [settle_quietly(book), settle_quietly(book)]), book=book)
+    assert request(lab).text.startswith("Was refund(")
+    request(lab).answer(ME, answer)
+    assert (run.wait_for_inbox(PATIENCE), len(lines(book))) == ([], sent)
+
+
+def test_a_hidden_error_concerns_neither_other_items_nor_a_rerun_of_the_actions(lab, book):
+    node = hx.NodeSpec("work", lambda name, book: settle_quietly(book, 9), each="names", concurrency=1)
+    run = start(lab, node, book=book, names=["a", "b"])
+    assert run.wait_for_inbox(PATIENCE) == []
+    run.rerun("work", actions=True).wait(PATIENCE)
+    assert (run.wait_for_inbox(PATIENCE), len(lines(book))) == ([], 4)
 
 
 # -- the real SDK

@@ -153,7 +153,8 @@ def _without_steps(record: StepRecord, cases: Sequence[WholeCase]) -> StepRecord
     steps = {step.id: step for case in cases for step in case.steps}
     keys = (f"{step.node} {step.key}" for step in steps.values())
     by_key = record.by_key.update({key: None for key in keys if record.by_key.get(key) in steps})
-    record = record._replace(entries=record.entries.update(dict.fromkeys(steps)), by_key=by_key)
+    flagged = record.flagged.update({call: None for call, id_ in record.flagged.items() if id_ in steps})
+    record = record._replace(entries=record.entries.update(dict.fromkeys(steps)), by_key=by_key, flagged=flagged)
     scopes: dict[str, list[str]] = {}
     for case in cases:
         for stage, name, _ in case.scopes:

@@ -19,14 +19,27 @@ DOUBT = "an MCP server also flags an error that comes after its tool has acted"
 
 def flagged_try(current: ScopePass, intent: StepIntent) -> StepEntry | None:
     """Return the flagged call that an equal one is about to repeat, as a try that has raised in doubt."""
-    latest = current.failed_try(intent) or current.tool(intent.key)
+    latest = _own_try(current, intent) or _try_in_other_tool(current, intent)
     if latest is None or latest.outcome is None or not latest.outcome.is_flagged:
         return None
     if intent.is_idempotent or not intent.has_inputs_of(latest.intent):
         return None
-    if not (current.owns(latest) or _is_automatic_retry(current, latest)):
-        return None
     return replace(latest, outcome=replace(latest.outcome, doubt=DOUBT, is_flagged=False))
+
+
+def _own_try(current: ScopePass, intent: StepIntent) -> StepEntry | None:
+    latest = current.failed_try(intent) or current.tool(intent.key)
+    if latest is None or not (current.owns(latest) or _is_automatic_retry(current, latest)):
+        return None
+    return latest
+
+
+def _try_in_other_tool(current: ScopePass, intent: StepIntent) -> StepEntry | None:
+    """A tool that turns the error into a plain result is done, so its next call has a scope of its own."""
+    latest = current.state.steps.flagged_call(current.node, intent)
+    if latest is None or latest.intent.place.scope == current.place.scope:
+        return None
+    return None if current.restart_since(latest) is Restart.RERUN_ACTIONS else latest
 
 
 def _is_automatic_retry(current: ScopePass, earlier: StepEntry) -> bool:

@@ -365,6 +365,7 @@ class StepRecord(NamedTuple):
         voted: Outside queues, `ScopeRecord.votes` for the whole run: by the digest of a call, the steps of each node.
         note_restarts: By node, for those that had begun actions or effects when a note started them again.
         inherited_noes: In a fork, by the digest of their calls.
+        flagged: By `_call_in_root`, the id of each action whose latest try has ended with MCP's `isError`.
     """
 
     entries: LayeredMap[StepEntry] = LayeredMap({})
@@ -385,6 +386,7 @@ class StepRecord(NamedTuple):
     #: By `StepIntent.identity`, those whose results no call of this run has got.
     failed_run_actions: LayeredMap[tuple[FailedRunAction, ...]] = LayeredMap({})
     inherited_noes: FrozenDict[tuple[InheritedNo, ...]] = FrozenDict()
+    flagged: LayeredMap[str] = LayeredMap({})
 
     def of_node(self, node: str) -> NodeSteps:
         return self.nodes.get(node, NEW_NODE)
@@ -404,6 +406,10 @@ class StepRecord(NamedTuple):
     def equal_action(self, node: str, key: str) -> StepEntry | None:
         """Return the latest action with this key in any scope of a node."""
         return self.last_action(self.by_key.get(f"{node} {key}", ""))
+
+    def flagged_call(self, node: str, intent: StepIntent) -> StepEntry | None:
+        """Return the latest equal call of the same node or item, also inside its tools, if it was flagged."""
+        return self.entries.get(self.flagged.get(_call_in_root(node, intent), ""))
 
     def _has_acted_inside(self, entry: StepEntry) -> bool:
         """Whether a tool has raised after it has called another action."""
@@ -439,7 +445,16 @@ class StepRecord(NamedTuple):
         by_key = self.by_key
         if entry.may_have_acted and entry.state != "running":
             by_key = by_key.set(f"{entry.node} {entry.key}", entry.id)
-        return record._replace(entries=self.entries.set(entry.id, entry), running=running, by_key=by_key)
+        entries = self.entries.set(entry.id, entry)
+        return record._replace(entries=entries, running=running, by_key=by_key, flagged=self._flagged_after(entry))
+
+    def _flagged_after(self, entry: StepEntry) -> LayeredMap[str]:
+        if entry.outcome is None or entry.state == "rejected":
+            return self.flagged
+        call = _call_in_root(entry.node, entry.intent)
+        if entry.outcome.is_flagged:
+            return self.flagged.set(call, entry.id)
+        return self.flagged.delete(call) if call in self.flagged else self.flagged
 
     def with_vote(self, entry: StepEntry) -> StepRecord:
         """Return the record that lists a step among those whose call was put to the vote."""
@@ -464,6 +479,10 @@ class StepRecord(NamedTuple):
         others = self.awaited[request] - {id_}
         awaited = self.awaited.update({request: others or None})
         return self._replace(waits=self.waits.without({id_}), awaited=awaited, node_waits=self.node_waits - {id_})
+
+
+def _call_in_root(node: str, intent: StepIntent) -> str:
+    return f"{node} {intent.place.root} {intent.whole_digest}"
 
 
 named_fields(ScopeRecord, PassProgress, LatestResult)  # stored in archives, so the fields keep their names
