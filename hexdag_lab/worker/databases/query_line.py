@@ -45,7 +45,7 @@ class Query(Protocol):
 
 def packed(rows: Sequence[Sequence[Any]]) -> bytes:
     """Return a batch of rows as bytes. They need no driver to be read."""
-    columns = []
+    columns: list[tuple[bool, Sequence[Any]]] = []
     for column in zip(*rows, strict=True):
         kinds = set(map(type, column))
         if Decimal in kinds and kinds <= {Decimal, type(None)}:  # a text is pickled ten times as fast

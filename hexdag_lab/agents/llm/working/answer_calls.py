@@ -156,7 +156,9 @@ class AnswerCalls:
         if self._unavailable and not has_evidence:
             name, line = min(self._unavailable.items())
             problem = f"no tool has given a result, so the model's reply rests on nothing: {name} has raised"
-            raise HexdagError(f"{problem} {_shown_error(line, self._scope)}. Mend that, and retry the task")
+            # An agent keeps the tools that it was added with, and the globals that they had then.
+            fix = "Fix that, and retry the task. If you change the tool or a global, first add its agent again"
+            raise HexdagError(f"{problem} {_shown_error(line, self._scope)}. {fix}")
         if self.cut_results and (accesses := current_accesses()) is not None:
             accesses.cut_results.update(self.cut_results)
             self._scope.attempt.log(cut_text(self._scope.label, self.cut_results))  # it names an item or a case

@@ -95,6 +95,30 @@ def test_a_reply_without_any_result_fails_and_a_retry_looks_it_up_again(lab, ser
     assert run.wait(60)["refund"] == "7"
 
 
+def test_the_advice_works_for_a_key_that_the_tool_has_taken_along(lab, serve):
+    url = serve(lambda prompt: "7" if "found 7" in prompt else "9" if "wrong key" in prompt else SEARCH).url
+    account = "closed"
+
+    @hx.tool(read_only=True)
+    def search() -> str:
+        """Search the web."""
+        if account == "closed":
+            raise PermissionError("wrong key")
+        return "found 7"
+
+    def add_agent():
+        lab.add_agent(hx.LLMAgent("buyer", model="scripted", url=url, does="Finds prices", tools=[search]))
+
+    add_agent()
+    run = lab.start(hx.Dag.of(hx.task("buyer", "Find the price.", name="price")))
+    with pytest.raises(hx.RunFailed, match="first add its agent again"):
+        run.wait(60)
+    account = "open"
+    add_agent()
+    run.retry("price")
+    assert run.wait(60)["price"] == "7"
+
+
 def test_the_result_of_another_tool_is_enough(lab, serve, tmp_path):
     endpoint = serve(in_turn(SEARCH, ToolCall("catalogue"), "8"))
     assert refund(lab, endpoint, [searching(tmp_path), catalogue]).wait(60)["refund"] == "8"
