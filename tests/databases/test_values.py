@@ -90,19 +90,19 @@ def test_parameters_leave_the_sandbox_as_they_are():
 
 
 @pytest.mark.parametrize(
-    ("value", "scale", "is_float"),
+    ("value", "rounded", "is_float"),
     [
-        (Decimal("19.99"), 2, True),
-        (Decimal("1.500000000000000000"), 18, True),
-        (Decimal("3.3333333333333333"), None, True),  # an average
-        (Decimal("1.123456789012345678"), 18, False),
-        (Decimal("1234567890123456.78"), None, False),
-        (Decimal(2**53 + 1), 0, False),
-        (2**53 + 1, None, False),
+        (Decimal("19.99"), [], True),
+        (Decimal("1.500000000000000000"), [], True),
+        (Decimal("3.3333333333333333"), [0], True),  # an average
+        (Decimal("1.123456789012345678"), [], False),
+        (Decimal("1234567890123456.78"), [0], False),
+        (Decimal(2**53 + 1), [0], False),
+        (2**53 + 1, [], False),
     ],
 )
-def test_a_number_becomes_a_float_unless_that_loses_digits(value, scale, is_float):
-    column = table_of([(value,), (None,), (0.5,)], ["number"], scales=[scale])["number"]
+def test_a_number_becomes_a_float_unless_that_loses_digits(value, rounded, is_float):
+    column = table_of([(value,), (None,), (0.5,)], ["number"], rounded=rounded)["number"]
     assert column[0] == (float(value) if is_float else value)
     assert (column.dtype == float) is is_float
 

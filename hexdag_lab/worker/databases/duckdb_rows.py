@@ -12,7 +12,7 @@ from .parameters import bind
 from .tables import MAX_FLOAT_DIGITS, table_of, with_plain_values
 
 _WIDE_INTEGER = re.compile(r"HUGEINT|BIGNUM")
-_DECIMAL = re.compile(r"DECIMAL\((?P<digits>\d+), ?(?P<scale>\d+)\)")
+_DECIMAL = re.compile(r"DECIMAL\((\d+), ?\d+\)")
 #: What stands for '-infinity' and 'infinity', as in DuckDB's `fetchall`.
 _TIME_LIMITS = {
     "DATE": ("0001-01-01", "9999-12-31"),
@@ -56,7 +56,7 @@ def _selected(column: str, kind: str) -> str:
 def _is_too_wide_for_floats(kind: str) -> bool:
     if kind.startswith("ENUM"):  # its labels may have any words
         return False
-    has_wide_decimal = any(int(digits) > MAX_FLOAT_DIGITS for digits, _ in _DECIMAL.findall(kind))
+    has_wide_decimal = any(int(digits) > MAX_FLOAT_DIGITS for digits in _DECIMAL.findall(kind))
     return has_wide_decimal or _WIDE_INTEGER.search(kind) is not None
 
 
@@ -66,6 +66,4 @@ def _exact_column(structs: pd.Series, kind: str) -> pd.Series:
         values = [None if value is None else int(value) for value in values]
     if all(value is None for value in values):  # such as the sum of no rows
         return pd.Series(values, dtype=float)
-    decimal = _DECIMAL.fullmatch(kind)
-    scale = int(decimal["scale"]) if decimal else None
-    return table_of([(value,) for value in values], ["value"], scales=[scale])["value"]
+    return table_of([(value,) for value in values], ["value"])["value"]

@@ -32,7 +32,7 @@ class Summary(NamedTuple):
     """What follows the rows of a query."""
 
     names: list[str]  #: of the columns
-    scales: list[int | None]  #: their decimal places
+    rounded: list[int]  #: the positions of those that may have quotients
     zone: str  #: of the session; empty if it is not known
     filtered_tables: list[str]  #: those that the query has read, and that row security filters
 
@@ -69,7 +69,7 @@ def read_table(query: Query) -> pd.DataFrame:
         rows.extend(zip(*columns, strict=True))
 
     summary = query.run(add_batch)
-    table = table_of(rows, summary.names, zone=summary.zone, scales=summary.scales)
+    table = table_of(rows, summary.names, zone=summary.zone, rounded=summary.rounded)
     for position, batches in decimal_texts.items():
         if table.dtypes.iloc[position].kind == "O":  # one value needs all its digits, so none may be a float
             column = table.iloc[:, position].to_numpy(copy=True)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future
 from contextlib import ExitStack, contextmanager, suppress
@@ -26,6 +27,8 @@ MAX_BYTES = 2 * GB  #: of one result, as it is sent
 MAX_BATCH_ROWS, MAX_BATCH_BYTES = 10_000, 1 * MB  #: as objects, rows take about ten times their bytes
 BATCH_GROWTH = 4  #: the first batch has one row, since nothing tells how large the rows are
 CONNECT_SECONDS = 15
+MAX_SCALE = 1000  #: decimal places. For a column that declares none, psycopg2 gives a larger number
+_ROUNDS = re.compile(r"/(?!\*)(?<!\*/)|\^|\b(avg|stddev\w*|var\w*|sqrt|exp|ln|log\w*|pow\w*)\s*\(", re.IGNORECASE)
 _LESS = "filter or aggregate the rows in SQL"
 
 
@@ -105,8 +108,8 @@ class ServerQuery:
                     raise
                 zone = given.session.zone if given.session else ""
                 names = [column[0] for column in rows.description()]
-                scales = [column[5] for column in rows.description()]
-                return Summary(names, scales, zone, rows.filtered_tables())
+                rounded = _rounded_columns(self._sql, rows.description())
+                return Summary(names, rounded, zone, rows.filtered_tables())
 
     def _check_session(self, connection: Any) -> None:
         """A listener may take its tenant from a variable, which a later cell has changed."""
@@ -175,6 +178,14 @@ class GivenServer(Location):
 
     def query(self, sql: str, params: Params | None = None) -> pd.DataFrame:
         return read_table(ServerQuery(self.given, sql, params))
+
+
+def _rounded_columns(sql: str, description: Sequence[Any]) -> list[int]:
+    """No server tells a quotient from a sum. But a quotient has no declared places, and its statement divides."""
+    if not _ROUNDS.search(sql):
+        return []
+    scales = (column[5] for column in description)
+    return [position for position, scale in enumerate(scales) if scale is None or scale > MAX_SCALE]
 
 
 def _attempt(work: Callable[[], object]) -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from datetime import UTC, date, datetime, time, timedelta, tzinfo
 from decimal import Decimal
 from typing import Any
@@ -20,26 +20,25 @@ _PLAIN = (type(None), str, bytes, bool, int, float, Decimal, date, time, timedel
 
 
 def table_of(
-    rows: Sequence[Sequence[Any]], names: Sequence[str], *, zone: str = "", scales: Sequence[int | None] = ()
+    rows: Sequence[Sequence[Any]], names: Sequence[str], *, zone: str = "", rounded: Collection[int] = ()
 ) -> pd.DataFrame:
     """Like `pd.read_sql`, turn decimals into floats. A column that would lose digits in that way stays exact.
 
     Args:
         zone: The session's time zone.
-        scales: The number of decimal places that each column is declared with, as in a cursor's `description`.
+        rounded: The positions of the columns that may have quotients, which the server has rounded.
     """
     table = pd.DataFrame.from_records(rows, columns=names, coerce_float=True)
     for position, (_, column) in enumerate(table.items()):
         if column.dtype.kind != "f":
             continue
         values = [row[position] for row in rows]
-        scale = scales[position] if scales else None
-        if any(_loses_digits(value, scale) for value in values if type(value) is not float):
+        if any(_loses_digits(value, position in rounded) for value in values if type(value) is not float):
             table.isetitem(position, pd.Series(values, dtype=object))
     return with_plain_values(table, zone)
 
 
-def _loses_digits(value: Any, scale: int | None) -> bool:
+def _loses_digits(value: Any, may_be_quotient: bool) -> bool:
     if isinstance(value, int):
         return abs(value) >= MAX_EXACT
     if not isinstance(value, Decimal) or not value.is_finite():
@@ -49,8 +48,7 @@ def _loses_digits(value: Any, scale: int | None) -> bool:
     if len(str(value)) <= MAX_FLOAT_DIGITS or Decimal(repr(float(value))) == value:
         return False
     # The last digits of a quotient are rounded already, and code expects an average to be a float.
-    places = -int(value.as_tuple().exponent)
-    return places == scale or places < MIN_QUOTIENT_PLACES
+    return not may_be_quotient or -int(value.as_tuple().exponent) < MIN_QUOTIENT_PLACES
 
 
 def with_plain_values(table: pd.DataFrame, zone: str = "") -> pd.DataFrame:
