@@ -81,7 +81,9 @@ from .source import SourceText
 from .steps.dry_guards import guarding
 from .steps.scope import AttemptSteps, InputIds, StepScope, WouldListen, current_scope
 from .unnamed_code import offer_helpers
-lazy from .databases.routing import check_servers, with_routes
+lazy from .databases.database import servers_in
+lazy from .databases.routing import check_server, with_routes
+lazy from .databases.server import ServerLocation
 
 
 class AttemptOutcome(NamedTuple):
@@ -195,7 +197,7 @@ class _Attempt:
         """Call the node, and report that it has succeeded, was skipped or is suspended. Errors are raised."""
         task, send = self._task, self._send
         try:
-            self._check_servers()
+            checked_servers(task, self._services)
             success = self._load_and_call(code)
         except (Skip, WouldListen) as skip:  # `WouldListen`: it would wait for a message where none can come
             send(ms.Skipped(time.time(), task.node, task.fence, self._stopwatch.seconds(), str(skip)))
@@ -206,13 +208,6 @@ class _Attempt:
             drop_library_frames(suspension)
             return NOTHING
         return self._report_success(success)
-
-    def _check_servers(self) -> None:
-        """Suspend the attempt if an input is a database's server, and no process of its run has the engine."""
-        known_engine_sockets.update((each.path, each) for each in self._services.engine_sockets or ())
-        for given in self._task.inputs:
-            if given.kept is not None and given.kept.servers:
-                check_servers(_input_value(given, {}, self._services), self._task, self._services)
 
     def _load_and_call(self, code: bytes) -> _Success:
         """Load the node's code and inputs, call the node, and start the preview of its result.
@@ -412,6 +407,16 @@ def prepare_code(
         classes = {**source_text.stored_classes(), **pickled_classes}
     own_params = {name: value for name, value in task.params.items() if name not in TEXT_PARAMS}
     return loaded, loaded.values(own_params, classes), classes
+
+
+def checked_servers(task: Task, services: WorkerServices) -> list[ServerLocation]:
+    """Return the databases' servers among a task's inputs. Suspend it if no process of its run has one's engine."""
+    known_engine_sockets.update((each.path, each) for each in services.engine_sockets or ())
+    inputs = (given for given in task.inputs if given.kept is not None and given.kept.servers)
+    servers = [server for given in inputs for server in servers_in(_input_value(given, {}, services))]
+    for server in servers:
+        check_server(server, task, services)
+    return servers
 
 
 def read_arguments(

@@ -62,6 +62,10 @@ def starting(
 
 
 def serves_awaited(hmac_key: HmacKey, state: RunState) -> bool:
-    """Whether this process has an engine for which a node of a run waits."""
+    """Whether this process has an engine for which a node of a run waits, or for which its cases may wait."""
     scope = scope_of(hmac_key, state.run)
-    return any(given_engines.can_serve(Route.named(name, scope)) for name in awaited_servers(state))
+    routes = [Route.named(name, scope) for name in awaited_servers(state)]
+    for version in state.queue.unloadable if state.queue else ():
+        inputs = state.versions[int(version) - 1].inputs
+        routes += [Route(server, scope, key) for key, kept in inputs.items() for server in kept.servers]
+    return any(map(given_engines.can_serve, routes))

@@ -19,7 +19,6 @@ from functools import partial
 from typing import Any, Protocol, TypeVar
 
 from hexdag_lab.core.base.errors import HexdagError, StoreUnavailable
-from hexdag_lab.core.machine.questions.questions import awaited_servers
 from hexdag_lab.core.runs.surroundings import EngineSocket, RunNotice, Surroundings
 from hexdag_lab.lab.kernel import current_shell
 from hexdag_lab.ports import CommitRefused, Store
@@ -191,7 +190,7 @@ class SharedSurroundings:
 
         The run may be another process's, whose other surroundings then stay."""
         for run, state in list(self._held.states().items()):
-            if not (own_engine_socket and awaited_servers(state) and serves_awaited(self._hmac_key, state)):
+            if not (own_engine_socket and serves_awaited(self._hmac_key, state)):
                 continue
             holder, revision = await holder_of(store, run, self._hmac_key)
             (own,) = self._own_sockets(run)

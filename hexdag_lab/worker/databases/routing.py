@@ -12,7 +12,7 @@ from hexdag_lab.core.runs.surroundings import EngineSocket
 from hexdag_lab.worker.services import WorkerServices, known_engine_sockets, own_engine_socket
 from hexdag_lab.worker.steps.scope import AttemptSuspended
 
-from .database import replace_databases, servers_in
+from .database import replace_databases
 from .engine_socket import check_limited, forward, serving_socket
 from .engines import engine_from_environment
 from .location import Location, Params
@@ -38,22 +38,26 @@ def with_routes(value: Any, given: Input, services: WorkerServices) -> Any:
     return replace_databases(value, routed)
 
 
-def check_servers(value: Any, task: Task, services: WorkerServices) -> None:
+def check_server(server: ServerLocation, task: Task, services: WorkerServices) -> None:
     """Suspend an attempt if no process has the engine of a server in its input. Fail it if it can never get one."""
-    for server in servers_in(value):
-        if task.confined is not None:
-            problem = f"it cannot connect to {server.address} from its sandbox"
-            raise NoRetry(SchemaError(f"{problem}; read the rows first, and give that table"))
-        if server.variable:
-            _check_variable(server, services.worker)
-            continue
-        if services.engine_sockets is None:
-            problem = f"a cluster of your own cannot reach your engine for {server.address}"
-            raise NoRetry(SchemaError(f'{problem}; give hx.Database.from_environment("SHOP_URL") in its place'))
-        found = serving_socket(services.engine_sockets, server.route)
-        if found is None:
-            raise AttemptSuspended("", lacks_login=server.route.name)
-        _serving[server.scope, server.input] = found
+    if task.confined is not None:
+        problem = f"it cannot connect to {server.address} from its sandbox"
+        raise NoRetry(SchemaError(f"{problem}; read the rows first, and give that table"))
+    if server.variable:
+        _check_variable(server, services.worker)
+        return
+    if services.engine_sockets is None:
+        problem = f"a cluster of your own cannot reach your engine for {server.address}"
+        raise NoRetry(SchemaError(f'{problem}; give hx.Database.from_environment("SHOP_URL") in its place'))
+    found = serving_socket(services.engine_sockets, server.route)
+    if found is None:
+        raise AttemptSuspended("", lacks_login=server.route.name)
+    _serving[server.scope, server.input] = found
+
+
+def is_served(server: ServerLocation, services: WorkerServices) -> bool:
+    """Whether a server that has been checked can still be queried. The process with its engine may have ended."""
+    return bool(server.variable) or serving_socket(services.engine_sockets or (), server.route) is not None
 
 
 def _check_variable(server: ServerLocation, worker: str) -> None:

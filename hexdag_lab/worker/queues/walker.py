@@ -18,13 +18,14 @@ from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.cases import CaseLeases, StageEnd, WalkerReport
+from hexdag_lab.core.runs.inputs import LOGIN
 from hexdag_lab.core.runs.run import Failure
 from hexdag_lab.core.runs.shards import MAX_ASKING, ItemLease
 from hexdag_lab.core.runs.steps import Wake
 from hexdag_lab.pickling.ship import run_code
 from hexdag_lab.support.step_handles import StepTracker, WaitReason
 from hexdag_lab.worker.context import SendMessage
-from hexdag_lab.worker.execute import NOTHING, AttemptOutcome, call_in_time
+from hexdag_lab.worker.execute import NOTHING, AttemptOutcome, call_in_time, checked_servers
 from hexdag_lab.worker.failures import failure_of
 from hexdag_lab.worker.maps.attempt import ASYNC_AT_ONCE, OTHERS_AT_ONCE
 from hexdag_lab.worker.maps.threads import Threads
@@ -33,6 +34,8 @@ from hexdag_lab.worker.reporter.attempt_calls import AttemptCalls
 from hexdag_lab.worker.safepoint import AttemptMoved
 from hexdag_lab.worker.services import WorkerServices
 from hexdag_lab.worker.steps.scope import AttemptSteps, AttemptSuspended, StepScope
+lazy from hexdag_lab.worker.databases.routing import is_served
+lazy from hexdag_lab.worker.databases.server import ServerLocation, ServerUnavailable
 
 from .case import HeldCase
 from .collection import case_garbage
@@ -60,6 +63,7 @@ def walk(task: Task, send: SendMessage, world: WorkerServices) -> AttemptOutcome
 def _load_and_walk(task: Task, send: SendMessage, world: WorkerServices) -> None:
     if world.threads is not None:
         world.threads.find_libraries()
+    servers = _servers_of(task, world)
     calls = calls_of(task, send, world, is_private=True)
     threads = Threads()
     with recording_loading(calls, world):
@@ -69,7 +73,11 @@ def _load_and_walk(task: Task, send: SendMessage, world: WorkerServices) -> None
     calls.private_stages = frozenset(stage.name for stage in stages if stage.is_private)
     calls.may_have_acted = True  # so a case waits for money in place
     steps = AttemptSteps(task, calls, world.withdrawal, {}, None, calls.link.complain, is_private=False)
-    walker = CaseWalker(task, stages, calls, world)
+
+    def is_outdated() -> bool:  # without an engine, each further case would fail
+        return world.is_outdated() or not all(is_served(server, world) for server in servers)
+
+    walker = CaseWalker(task, stages, calls, world._replace(is_outdated=is_outdated))
     seat = world.seat
     try:
         if seat is not None and seat.slots is not None:
@@ -81,6 +89,15 @@ def _load_and_walk(task: Task, send: SendMessage, world: WorkerServices) -> None
         if seat is not None and seat.slots is not None:
             seat.is_async = False
             seat.slots.note_busy(seat)  # or its successor would get the slot before those that wait for it
+
+
+def _servers_of(task: Task, world: WorkerServices) -> list[ServerLocation]:
+    """Return the databases' servers of all stages. While one lacks its engine, the version cannot be loaded."""
+    try:
+        return [server for stage in task.stages for server in checked_servers(stage.task, world)]
+    except AttemptSuspended as suspension:
+        problem = f"it waits for {LOGIN}{suspension.lacks_login}"
+        raise ServerUnavailable(f"{problem}; call lab.queue with that input, or hx.Database(engine)") from None
 
 
 class CaseWalker:
