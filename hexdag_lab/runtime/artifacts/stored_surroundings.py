@@ -26,6 +26,7 @@ from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.attempt_kind import AttemptKind
 from hexdag_lab.core.runs.pinned import FIRST, pin_name, secrets_of, version_key, with_secrets_of
 from hexdag_lab.core.runs.surroundings import RunNotice, Surroundings, with_all_fields
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.studies.terms import parent_of
 from hexdag_lab.pickling.stored_pickles import load_stored
 from hexdag_lab.ports import Pool, Store, Surrounding
@@ -33,7 +34,7 @@ from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.journal.hmac_key import HmacKey
 from hexdag_lab.worker.files.stamps import working_directory
 lazy from hexdag_lab.worker.databases.engine_socket import serving_socket
-lazy from hexdag_lab.worker.databases.server import Route
+lazy from hexdag_lab.worker.databases.server import FROM_VARIABLE, Route
 
 from .moved_project import ProjectMoves, is_gone, read_moved_code, store_files
 from .pins import modules_of, read_pins
@@ -112,6 +113,7 @@ class RunSurroundings:
         self._notices: dict[str, dict[str, RunNotice]] = {}
         self._unwritten: set[str] = set()
         self._latest: dict[str, Surroundings] = {}
+        self._inputs: dict[str, Mapping[str, ValueRef]] = {}
         self._moved_code: dict[str, dict[str, str]] = {}
         self._queues: dict[str, RunState] = {}
         self._pinned: dict[str, dict[int, Surroundings | None]] = {}  # by queue and version, whose secrets it has
@@ -140,12 +142,26 @@ class RunSurroundings:
                     found = ProjectMoves(files, found, working_directory(), os.environ).apply(found)
                 self._directories[run] = found.directory if found.host == socket.gethostname() else ""
                 before = self._latest.get(run, found)
+                found = self._with_database_urls(run, found, before)
                 if run in self._last_walker and secrets_of(found) - secrets_of(before):
                     self._last_with_old_key[run] = self._last_walker[run]
                 self._latest[run] = found
                 self._pool.surround(run, found)
                 if files:
                     self._moved_code[run] = await read_moved_code(self._store, run, self._hmac_key)
+
+    def _with_database_urls(self, run: str, shared: Surroundings, earlier: Surroundings) -> Surroundings:
+        """Add the variables of `from_environment` that a run's new holder lacks, as a terminal that reruns a node may.
+
+        They come from the earlier holder, or else from this process, which may be a service."""
+        servers = {server for value in self._inputs.get(run, {}).values() for server in value.servers}
+        variables = {server.removeprefix(FROM_VARIABLE) for server in servers if server.startswith(FROM_VARIABLE)}
+        missing = variables - shared.environment.keys()
+        if not missing:
+            return shared
+        known = {**os.environ, **earlier.environment}
+        urls = {name: known[name] for name in missing if name in known}
+        return replace(shared, environment={**shared.environment, **urls})
 
     def with_moved_code(self, task: Task) -> Task:
         """Return a task with the code that has its project's present folder."""
@@ -171,7 +187,8 @@ class RunSurroundings:
         return fence <= self._last_with_old_key.get(run, 0)
 
     def follow(self, run: str, state: RunState) -> None:
-        """Note the versions of a run, if it is a queue."""
+        """Note the inputs of a run, and its versions if it is a queue."""
+        self._inputs[run] = state.inputs
         if state.queue is not None:
             self._queues[run] = state
         elif self._queues.pop(run, None) is not None:  # it was deleted

@@ -9,11 +9,11 @@ from hexdag_lab.core.machine.explain.turns import activity
 from hexdag_lab.core.machine.proposals.apply_proposal import missing_votes
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import ProposalState
+from hexdag_lab.core.runs.inputs import LOGIN
 from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.core.votes.agent import EXECUTOR, Role, Seat
 
 from . import wording
-from .due_votes import awaited
 from .letters import letter_of
 from .page_data import MemberData
 
@@ -80,7 +80,9 @@ def _waits(state: RunState, viewer: str) -> dict[str, str]:
     for agent, nodes in _nodes_by_agent(state, NodeState.WAITING).items():
         waits[agent] = f"waits to run {_few(nodes)}"
     for agent, nodes in _nodes_by_agent(state, NodeState.SUSPENDED).items():
-        waits[agent] = f"waits for a decision in {_few(nodes)}"
+        needs_servers = all(state.nodes[name].waits_for.startswith(LOGIN) for name in nodes)
+        awaited = "a database connection" if needs_servers else "a decision"
+        waits[agent] = f"waits for {awaited} in {_few(nodes)}"
     own = defaultdict(list)
     votes_due = Counter[str]()
     for proposal in state.open_proposals():
