@@ -35,6 +35,7 @@ OTHER_UNPICKLERS = {
     "worker/dask/board.py": "a temporary file",
     "worker/dask/direct_line.py": "messages between processes",
     "worker/dask/tasks.py": "messages between processes",
+    "worker/databases/query_line.py": "rows from the process that has the engine, never from a sandbox",
     "worker/files/audit_hook.py": "placeholders for all classes",
     "worker/sandbox/child.py": "messages between processes",
     "worker/surroundings/process.py": "a temporary file",
