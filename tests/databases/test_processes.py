@@ -82,7 +82,7 @@ lab.start(hx.Dag.of(sleeper), inputs={"shop": shop}, run_id="sleeping");""")
 def test_a_cluster_of_ones_own_needs_the_variable_and_its_sandbox_lacks_it(serve, postgres, shop, monkeypatch, request):
     url = postgres.url(shop)
     monkeypatch.setenv("SHOP_URL", url)
-    cluster = OwnCluster(workers=1)
+    cluster = OwnCluster(workers=1, tls=False)
     cluster.start()
     request.addfinalizer(cluster.stop)
     with hx.Lab(pool=cluster.address, store="memory://") as lab:
