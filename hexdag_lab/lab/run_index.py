@@ -68,6 +68,12 @@ class RunRow(NamedTuple):
         check = self._asdict().get("goal_check")
         return check is not None and check["met"] is False
 
+    @property
+    def is_goal_unchecked(self) -> bool:
+        """Whether the latest check of its `done_when` has given neither yes nor no."""
+        check = self._asdict().get("goal_check")
+        return check is not None and check["met"] is None
+
 
 class _ExtendedRow(RunRow):
     """The row of a queue, a dry run, or a run with a goal. A further field would break programs that unpack it."""

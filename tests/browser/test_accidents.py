@@ -17,7 +17,7 @@ from tests.tools.desk import ME, until
 
 from .conftest import JupyterLab, Serving, run_cell
 from .jupyter_pages import notebook, side_bar, with_side_bar
-from .keyboard import tab_to
+from .keyboard import press, tab_to
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(480)]
 SCREENS = pytest.mark.parametrize("screen", ["Run", "Decide", "cell", "side bar"], indirect=True)
@@ -291,3 +291,97 @@ def test_the_buttons_of_one_call_rest_when_they_turn_to_all_others(screen, desk)
     screen.page.clock.resume()
     screen.button("Approve all 2").click()
     assert [handle.wait(60) for handle in (first, *others)] == ["REJECTED", "APPLIED", "APPLIED"]
+
+
+def expect_focus_nearby(screen):
+    expect(screen.view.locator(":focus")).not_to_have_count(0)
+    assert screen.view.locator(FOCUSED).count() == 0
+
+
+@pytest.mark.parametrize("screen", ["Run"], indirect=True)
+def test_a_reason_stays_with_the_call_for_which_it_was_typed(screen, desk):
+    first, *others = (desk.add("call") for _ in range(3))
+    screen.page.reload()
+    reason = screen.view.get_by_label("Reason")
+    screen.button("Answer this one").click()
+    reason.fill("The first is wrong")
+    screen.button("Back to all").click()
+    expect(reason).to_have_value("")
+    screen.button("Answer this one").click()
+    expect(reason).to_have_value("The first is wrong")
+    desk.end(first)
+    screen.view.get_by_text("That call is decided").wait_for()
+    screen.button("Back to all").press("Enter")
+    expect(reason).to_have_value("")
+    expect_focus_nearby(screen)
+    screen.button("Approve all 2").click()
+    assert [handle.wait(60) for handle in others] == ["APPLIED", "APPLIED"]
+    assert "The first is wrong" not in repr(list(desk.run.events()))
+
+
+@pytest.mark.parametrize("screen", ["Decide", "cell"], indirect=True)
+def test_a_reason_follows_its_card_to_the_review(screen, desk):
+    handle = desk.add("change")
+    screen.view.get_by_label("Why", exact=True).fill("Too early")
+    screen.button("Review").press("Enter")
+    expect(screen.view.locator(".review input.reason")).to_have_value("Too early")
+    expect_focus_nearby(screen)
+    press(screen.view.locator(".review [data-act=reject]"))
+    assert handle.wait(60) == "REJECTED"
+    assert "Too early" in repr(list(desk.run.events()))
+    if screen.view.get_by_role("navigation", name="Pages").count():
+        screen.button("Back to Decide").press("Enter")
+        expect(screen.view.get_by_role("heading", name="Nothing waits")).to_be_focused()
+
+
+@pytest.mark.parametrize("screen", ["cell", "side bar"], indirect=True)
+def test_the_rest_of_a_sentence_does_nothing_when_a_colleague_decides_its_card(screen, desk):
+    page = screen.page
+    page.evaluate("""() => {
+        window.effects = [];
+        document.addEventListener("keydown", (event) => effects.push(event.key));
+        document.addEventListener("scroll", () => effects.push("scroll"), true);
+    }""")
+    for kind, has_successor in (("change", False), ("call", True)):
+        handle = desk.add(kind)
+        field = screen.view.locator("input.reason").element_handle()
+        field.click()
+        page.keyboard.type("This is wrong\n")
+        if has_successor:
+            desk.add(kind)
+        desk.end(handle)
+        until(lambda field=field: not field.is_visible())
+        page.evaluate("effects.length = 0")
+        page.keyboard.type(" and odd, as I said\n" * 4, delay=30)
+        assert page.evaluate("effects") == []
+        expect_focus_nearby(screen)
+        if has_successor:
+            expect(screen.view.locator("input.reason")).to_have_value("")
+        page.mouse.move(0, 0)
+        desk.clear()
+        screen.wait_until_empty()
+    desk.add("question")
+    press(screen.button("Approve"))
+    screen.wait_until_empty()
+    expect_focus_nearby(screen)
+
+
+def says_no(first):
+    return False
+
+
+def breaks(first):
+    raise ConnectionError("the judge is down")
+
+
+@pytest.mark.parametrize("screen", ["Decide", "side bar"], indirect=True)
+def test_a_run_whose_goal_is_not_met_or_not_checked_has_no_tick(screen, lab):
+    is_dashboard = screen.view.get_by_role("navigation", name="Pages").count()
+    if is_dashboard:
+        screen.button("Runs").click()
+    for check, words in ((says_no, "goal not met"), (breaks, "goal not checked")):
+        lab.start(hx.Dag.of(hx.NodeSpec("first", change, params={"n": 0})), done_when=check)
+        status = screen.view.locator(".chip" if is_dashboard else ".hexdag-runs li").filter(has_text=words)
+        status.wait_for()
+        assert "✓" not in status.inner_text()
+        assert status.locator(".lucide-check").count() == 0

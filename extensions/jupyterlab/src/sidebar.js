@@ -12,6 +12,7 @@ import toolStyle from '!../../../hexdag_lab/views/static/review/tool_calls.css?u
 import tableStyle from '!../../../hexdag_lab/views/static/table/table.css?url';
 import markdownStyle from '!../../../hexdag_lab/views/static/text/markdown.css?url';
 import wordStyle from '!../../../hexdag_lab/views/static/text/word_diff.css?url';
+import { keepFocus } from '../../../hexdag_lab/views/static/review/focus.ts';
 import { Host } from '../../../hexdag_lab/views/static/review/host.ts';
 import { NoticeBar, WithNotices } from '../../../hexdag_lab/views/static/review/notices.tsx';
 import { counted } from '../../../hexdag_lab/views/static/review/numbers.ts';
@@ -78,6 +79,7 @@ function cards(lab, acts, style) {
   const node = el('div'), root = node.attachShadow({ mode: 'open' }), box = el('div.wb');
   root.append(...[style, baseStyle, tableStyle, diffStyle, cardStyle, testStyle, toolStyle, wordStyle, markdownStyle, findingStyle, answerStyle].map(href => el('link', { rel: 'stylesheet', href })), box);
   followTheme(node, box);
+  keepFocus(root);
   const cast = async (...ballot) => {
     try {
       const answer = await acts.vote(lab, ...ballot);
@@ -132,11 +134,17 @@ function cards(lab, acts, style) {
 
 const goesOn = run => run.status === 'RUNNING' || run.status === 'PAUSED';
 
+function goalProblemOf({ status, goal_check: check }) {
+  if (status !== 'SUCCEEDED' || !check || check.met) return '';
+  return check.met === false ? 'goal not met' : 'goal not checked';
+}
+
 function runView(run) {
+  const goalProblem = goalProblemOf(run);
   const waits = run.open ? ` · ${run.open} open` : '';
   const orphaned = !run.led && goesOn(run) ? ' · its program has ended' : '';
-  const status = orphaned && run.status === 'RUNNING' ? 'interrupted' : run.status.toLowerCase();
-  const shape = el('span.hexdag-shape', { ariaHidden: 'true' }, SHAPES[orphaned ? 'PAUSED' : run.status] ?? '');
+  const status = orphaned && run.status === 'RUNNING' ? 'interrupted' : goalProblem || run.status.toLowerCase();
+  const shape = el('span.hexdag-shape', { ariaHidden: 'true' }, goalProblem ? '⚠' : SHAPES[orphaned ? 'PAUSED' : run.status] ?? '');
   const done = run.status === 'FAILED' || run.status === 'CANCELLED' ? '' : `${run.done}/${run.nodes} `;
   const text = `${run.id} v${run.version} ${done}${status}${run.dry_run ? ' (dry run)' : ''}${waits}${orphaned}`;
   return el(`li.hexdag-${run.status.toLowerCase()}`, {}, shape, ` ${text}`);

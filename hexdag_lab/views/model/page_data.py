@@ -63,7 +63,7 @@ class ListedRun(TypedDict):
     status: Literal["RUNNING", "PAUSED", "SUCCEEDED", "FAILED", "CANCELLED"]
     word: str
     orphaned: bool
-    is_goal_unmet: bool
+    is_goal_unmet: bool  # also if its check has given no answer
     version: int
     nodes: int
     by: str

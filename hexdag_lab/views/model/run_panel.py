@@ -56,6 +56,7 @@ MAX_QUOTED_EDITS = 30  #: the latest versions, since each needs a diff
 MOST_COLUMNS = 40  #: parameters, and metrics, in a table
 AFTER_LOSS = "started again after a worker or a result was lost"
 GOAL_NOT_MET = "Goal not met"  #: in place of the word for success
+GOAL_NOT_CHECKED = "Goal not checked"
 WORDS = {
     RunStatus.RUNNING: "Running", RunStatus.PAUSED: "Paused", RunStatus.SUCCEEDED: "Succeeded",
     RunStatus.FAILED: "Failed", RunStatus.CANCELLED: "Cancelled",
@@ -204,7 +205,7 @@ def _word(state: RunState, due: Sequence[Proposal | Question]) -> str:
     if state.status is RunStatus.SUCCEEDED and (check := present_check(state)) is not None and check.met is False:
         return GOAL_NOT_MET
     if state.status is RunStatus.SUCCEEDED and has_check_failed(state):
-        return "Goal not checked"
+        return GOAL_NOT_CHECKED
     return "Finished" if state.finished else WORDS[state.status]
 
 

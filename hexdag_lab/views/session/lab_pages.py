@@ -36,7 +36,7 @@ from hexdag_lab.views.model.page_data import (
 )
 from hexdag_lab.views.model.questions import asked
 from hexdag_lab.views.model.run_list import run_facts
-from hexdag_lab.views.model.run_panel import GOAL_NOT_MET, WORDS
+from hexdag_lab.views.model.run_panel import GOAL_NOT_CHECKED, GOAL_NOT_MET, WORDS
 from hexdag_lab.views.model.shown_diff import between, card_picture, shown
 from hexdag_lab.views.model.tool_trust import overruled_line, trust_table
 from hexdag_lab.views.render.versions import version_pair
@@ -282,9 +282,9 @@ class RunList:
         word = "Waits for a vote" if only_waits else WORDS[status]
         if status is RunStatus.RUNNING and not only_waits and not row.led:
             word = "Interrupted"
-        is_goal_unmet = status is RunStatus.SUCCEEDED and row.is_goal_unmet
+        is_goal_unmet = status is RunStatus.SUCCEEDED and (row.is_goal_unmet or row.is_goal_unchecked)
         if is_goal_unmet:
-            word = GOAL_NOT_MET
+            word = GOAL_NOT_MET if row.is_goal_unmet else GOAL_NOT_CHECKED
         return {
             "id": row.id, "status": status.value, "word": marked(word, row.dry_run), "version": row.version,
             "orphaned": row.status in GOING_ON and not row.led, "nodes": row.nodes, "by": row.by,

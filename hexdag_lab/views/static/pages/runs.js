@@ -31,8 +31,9 @@ const PAGE_OF = { proposal: "Decide", question: "Decide", study: "Studies", outd
 
 /** @param {{ status: ListedRun["status"], word: string, orphaned?: boolean, is_goal_unmet?: boolean }} props */
 export function Status({ status, word, orphaned = false, is_goal_unmet: isGoalUnmet = false }) {
+  const outcome = isGoalUnmet ? "unmet" : status;
   return html`<span class=${`chip ${orphaned || isGoalUnmet ? "paused" : status.toLowerCase()}`}>
-    <${Icon} name=${orphaned ? "orphaned" : status} size=${12} /> ${word}${orphaned && " (its program has ended)"}
+    <${Icon} name=${orphaned ? "orphaned" : outcome} size=${12} /> ${word}${orphaned && " (its program has ended)"}
   </span>`;
 }
 

@@ -1,7 +1,7 @@
 // The buttons that decide the chosen calls of a card.
 
 import type { ComponentChildren } from "preact";
-import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useRef } from "preact/hooks";
 import type { DoVoteAll, ToolCallRow, ToolCallsData } from "../messages.d.ts";
 import type { Acts } from "../pages/actions.d.ts";
 import { isLong, nameOf, type RowSet } from "./call_rows.tsx";
@@ -9,6 +9,7 @@ import { Link, Said } from "./controls.tsx";
 import { DecidingButton } from "./deciding_button.tsx";
 import { useSize } from "./hooks.ts";
 import { useDecision } from "./notices.tsx";
+import { useCallReason } from "./reasons.ts";
 
 type Choice = NonNullable<DoVoteAll["choice"]>;
 type Props = {
@@ -28,6 +29,8 @@ type Props = {
   scope?: string;
   /** The call of that list which the viewer has picked to read. A request for changes is about this one. */
   picked?: ToolCallRow | undefined;
+  /** The id of the call of that list which gets an answer of its own. */
+  alone?: string;
   onVoted?: () => void;
   children?: ComponentChildren;
 };
@@ -37,7 +40,8 @@ const ballotsOn = (rows: { id: string }[]) => rows.map(({ id }): [string, string
 
 export function CallButtons(props: Props) {
   const { chosen, ticked, unfolded, offersDone, acts, isInner = false, reminder, scope, picked, children } = props;
-  const [reason, setReason] = useState("");
+  const chosenIds = chosen.map(({ id }) => id);
+  const { reason, setReason, fieldKey } = useCallReason(chosenIds, props.alone ?? "");
   const { said, failed, say, busy, send } = useDecision(acts, reason && `Your reason was not sent: ${reason}`);
   const footer = useRef<HTMLElement>(null);
   const height = useSize(footer)?.height ?? 0;
@@ -92,6 +96,7 @@ export function CallButtons(props: Props) {
       <Said text={said} failed={failed} />
       {children}
       <input
+        key={fieldKey}
         class={isInner ? "" : "reason"}
         placeholder={chosen.length && chosen.every((row) => row.tells_model) ? "reason, for the model" : "reason"}
         aria-label="Reason"

@@ -8,6 +8,7 @@ import { Barred, Said } from "./controls.tsx";
 import { DecidingButton } from "./deciding_button.tsx";
 import { useAction } from "./hooks.ts";
 import { Host } from "./host.ts";
+import { useReason } from "./reasons.ts";
 
 export type Deciding = ReturnType<typeof useDeciding>;
 type Props = { card: CardData; deciding: Deciding };
@@ -39,7 +40,7 @@ export function summaryOf({ summary, added }: CardData, { left }: Deciding): str
 export function useDeciding(card: CardData, acts: Acts) {
   useClock(Boolean(card.live) && (card.deadline !== null || Boolean(card.lost?.since.length)));
   const action = useAction(acts);
-  const [reason, setReason] = useState("");
+  const [reason, setReason] = useReason(card.id);
   const [limit, setLimit] = useState("");
   const [left, setLeft] = useState<string[]>([]);
   const [values, setValues] = useState<[node: string, key: string, text: string][]>([]);

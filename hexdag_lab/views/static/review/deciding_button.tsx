@@ -2,6 +2,7 @@
 
 import type { ButtonHTMLAttributes } from "preact";
 import { useLayoutEffect, useReducer, useRef } from "preact/hooks";
+import { parkFocus } from "./focus.ts";
 import { checkPlacesBeforePaint, watchPlace } from "./places.ts";
 
 type Props = Omit<ButtonHTMLAttributes<HTMLButtonElement>, "onClick" | "disabled" | "ref"> & {
@@ -72,6 +73,7 @@ function useRest(meaning: string) {
 
 /** The card takes the focus, so that Tab goes on from there. */
 function passFocusOn(button: HTMLElement): void {
-  button.parentElement?.closest<HTMLElement>("[tabindex]")?.focus({ preventScroll: true });
+  const card = button.parentElement?.closest<HTMLElement>("[tabindex]") ?? button.parentElement;
+  if (card) parkFocus(card);
   button.blur();
 }

@@ -8,6 +8,7 @@ import type { CardData, DiffData } from "../messages.d.ts";
 import type { Acts } from "../pages/actions.d.ts";
 import { Card, type CardProps } from "./card.tsx";
 import { Diff } from "./diff.tsx";
+import { keepFocus } from "./focus.ts";
 import { type Asked, Questions } from "./question.tsx";
 import { CARD_STYLE, DIFF_STYLE } from "./styles.ts";
 import { suppressShortcuts } from "./shortcuts.ts";
@@ -20,10 +21,10 @@ export type Decisions = { cards: CardData[]; questions?: Asked[] };
 export function mount<Data>(el: ParentNode, style: string, draw: (data: Data) => ComponentChild): Mounted<Data> {
   const host = document.createElement("div");
   const box = Object.assign(document.createElement("div"), { className: "hx-root" });
-  host
-    .attachShadow({ mode: "open" })
-    .append(Object.assign(document.createElement("style"), { textContent: style }), box);
+  const root = host.attachShadow({ mode: "open" });
+  root.append(Object.assign(document.createElement("style"), { textContent: style }), box);
   suppressShortcuts(host);
+  keepFocus(root);
   el.append(host);
   const stopFollowing = followTheme(host, box);
   return {

@@ -229,6 +229,7 @@ export function ToolCalls({ card, calls, acts }: Props) {
           reminder={ticks || (!isCallInSight && !isList && !list.alone) ? reminderOf(calls.tool, chosen) : ""}
           scope={isForAll ? scope : ""}
           picked={isForAll && hasPicker && list.hasPicked ? list.picked.find(isAllowed) : undefined}
+          alone={list.alone}
           onVoted={() => list.answerAlone("")}
         >
           {list.alone && (

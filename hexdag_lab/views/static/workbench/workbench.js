@@ -15,7 +15,9 @@ import { Drafts } from "../pages/drafts.js";
 import { Icon } from "../pages/icons.js";
 import { Agents, Workers } from "../pages/members.js";
 import { Runs } from "../pages/runs.js";
+import { keepFocus } from "../review/focus.ts";
 import { NoticeBar, WithNotices } from "../review/notices.tsx";
+import { Reasons } from "../review/reasons.ts";
 import { Review } from "../review/review.tsx";
 import { restoreSources } from "../review/sources.ts";
 import { followTheme } from "../review/theme.ts";
@@ -133,13 +135,14 @@ function Unanswered({ isRun, isEmbedded }) {
 
 function App({ bench, View }) {
   const [, again] = useState(0);
+  const [reasons] = useState(() => new Map());
   useEffect(() => {
     let due = 0;
     bench.changed = () => { due ||= requestAnimationFrame(() => { due = 0; again((n) => n + 1); }); };
     bench.say({ t: "hello" });
     return () => { cancelAnimationFrame(due); bench.changed = () => {}; };
   }, []);
-  return html`<${WithConversations} bench=${bench} viewer=${bench.parts.me?.name}><${WithNotices}><${Pages} bench=${bench} View=${View} /><//><//>`;
+  return html`<${WithConversations} bench=${bench} viewer=${bench.parts.me?.name}><${WithNotices}><${Reasons.Provider} value=${reasons}><${Pages} bench=${bench} View=${View} /><//><//><//>`;
 }
 
 function Pages({ bench, View }) {
@@ -173,7 +176,6 @@ function Pages({ bench, View }) {
 // -- keys: they open a search and move between cards. None decides, because any letter may be part of a sentence.
 
 const STEPS = { j: 1, n: 1, k: -1, p: -1 };
-const FIELDS = "input:not([type=checkbox]), textarea";
 
 // The graph hears "/" only while it has the focus.
 function openSearch(event, scope) {
@@ -186,10 +188,7 @@ function openSearch(event, scope) {
 
 function pressed(event, root, bench) {
   const at = root.activeElement;
-  // A field goes with its card when a colleague decides that. The rest of the sentence must not open another card.
-  if (["Tab", "Escape"].includes(event.key)) bench.isTyping = false;
-  else if (at?.matches(FIELDS)) bench.isTyping = true;
-  if (bench.isTyping || !bench.keys || event.ctrlKey || event.metaKey || event.altKey || event.defaultPrevented) return;
+  if (!bench.keys || event.ctrlKey || event.metaKey || event.altKey || event.defaultPrevented) return;
   if (at?.matches("input:not([type=checkbox]), select, textarea, canvas, .talk *, .cases *, .item-table:has(.case-stages) *, .call-editor, .call-editor *")) return;
   if (event.key === "/") return void openSearch(event, at?.closest(".card:has(.box-search)") ?? root);
   if (!bench.parts.me?.keys && !at?.closest(".decision-list .card")) return;
@@ -206,6 +205,7 @@ function pressed(event, root, bench) {
 export function render({ model, el, View = /** @type {unknown} */ (undefined) }) {
   const root = el.shadowRoot ?? el.attachShadow({ mode: "open" });
   suppressShortcuts(el);
+  keepFocus(root);
   const box = Object.assign(document.createElement("div"), { className: "wb" }), bench = new Bench(model, box);
   // VS Code puts a white background below all widgets, whatever its theme. This style is outside of the shadow root.
   el.classList.add("hexdag-workbench");
@@ -216,7 +216,6 @@ export function render({ model, el, View = /** @type {unknown} */ (undefined) })
   const keys = (event) => pressed(event, root, bench);
   const keyboard = model.get("cell") ? el : document; // keys that are typed elsewhere on a user's page are not ours
   keyboard.addEventListener("keydown", keys);
-  box.addEventListener("pointerdown", () => { bench.isTyping = false; });
   // ipywidgets tells a view that its connection to the kernel has changed; it has one when it is drawn.
   const disconnected = () => {
     const run = bench.parts.run?.run;
