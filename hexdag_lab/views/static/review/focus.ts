@@ -4,7 +4,7 @@
 const FIELD = "input:not([type=checkbox], [type=radio]), textarea";
 const REASON_FIELD = ".reason, footer > input";
 const CONTROL = "input, textarea, select, summary, a, button:not([role=tab])";
-const PAGE_START = ".review > .reading, .page > header > h2[tabindex]";
+const PAGE_ENTRY = ".review > footer, .page > header > h2[tabindex]";
 
 const isUsable = (element: Element) => element.checkVisibility() && !element.matches(":disabled");
 
@@ -25,11 +25,11 @@ export function keepFocus(root: ShadowRoot): void {
     const [focused, ...ancestors] = focusPath;
     const isElsewhere = root.activeElement !== focused && document.activeElement !== document.body;
     if (!focused || isElsewhere) return;
-    // A page may still be loading when the focus is parked, so its start is looked for again.
+    // A page may still be loading when the focus is parked, so its entry is looked for again.
     if (isUsable(focused) && focused !== parking) return;
     parking = [focused, ...ancestors].find(isUsable);
-    const pageStart = [...(parking?.querySelectorAll<HTMLElement>(PAGE_START) ?? [])].find(isUsable);
-    const target = pageStart ?? parking;
+    const pageEntry = [...(parking?.querySelectorAll<HTMLElement>(PAGE_ENTRY) ?? [])].find(isUsable);
+    const target = pageEntry ?? parking;
     if (target && target !== focused) parkFocus(target);
   };
   const forgetIfLeft = () => {
