@@ -18,7 +18,10 @@ def test_the_model_is_told_once_and_what_stays_is_stored(lab, serve, words, unsu
     run.wait(60)
     assert len(analyst.asked) == 3
     assert "38.4%" in latest(analyst.asked[2], "user")
-    assert (run.explanation("answer"), run.dag.nodes["answer"].answer.unsupported) == (words, unsupported)
+    answer = run.dag.nodes["answer"].answer
+    assert (answer.words, answer.unsupported) == (words, unsupported)
+    caution = "This number is not in the result, and may be wrong: 38.4%.\n\n" if unsupported else ""
+    assert run.explanation("answer") == caution + words
 
 
 def test_numbers_of_the_question_a_note_the_rules_and_the_count_of_rows_are_found(serve, tmp_path):
