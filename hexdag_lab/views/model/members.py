@@ -81,8 +81,8 @@ def _waits(state: RunState, viewer: str) -> dict[str, str]:
         waits[agent] = f"waits to run {_few(nodes)}"
     for agent, nodes in _nodes_by_agent(state, NodeState.SUSPENDED).items():
         needs_servers = all(state.nodes[name].waits_for.startswith(LOGIN) for name in nodes)
-        awaited = "a database connection" if needs_servers else "a decision"
-        waits[agent] = f"waits for {awaited} in {_few(nodes)}"
+        need = "a database connection" if needs_servers else "a decision"
+        waits[agent] = f"waits for {need} in {_few(nodes)}"
     own = defaultdict(list)
     votes_due = Counter[str]()
     for proposal in state.open_proposals():
