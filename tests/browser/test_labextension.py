@@ -355,7 +355,9 @@ def test_the_dashboards_tab_follows_a_lab_that_is_opened_again(start: Start, hom
 
 
 @pytest.mark.slow
-def test_after_a_reload_a_cell_claims_to_be_up_to_date_only_while_its_kernel_lives(jupyterlab: Any, tmp_path: Path) -> None:
+def test_after_a_reload_a_cell_claims_to_be_up_to_date_only_while_its_kernel_lives(
+    jupyterlab: Any, tmp_path: Path
+) -> None:
     setup = 'import hexdag_lab as hx\nrun = hx.Lab(pool="inline", store="memory://").live()'
     notebook(tmp_path / "live.ipynb", setup, "@hx.node\ndef total():\n    return 552")
     page = jupyterlab(tmp_path / "live.ipynb")

@@ -14,6 +14,7 @@ from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.core.votes.agent import EXECUTOR, Role, Seat
 
 from . import wording
+from .due_votes import awaited
 from .letters import letter_of
 from .page_data import MemberData
 
