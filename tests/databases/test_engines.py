@@ -357,7 +357,8 @@ def test_one_long_decimal_in_a_late_batch_keeps_its_whole_column_exact(postgres,
 def test_a_sum_keeps_all_its_places_and_an_average_is_a_float(postgres, firms, driver):
     database = hx.Database(engine_for(postgres.url(firms, driver=driver)))
     coins = "from (values (1.123456789012345678::numeric(38, 18)), (1)) coins (amount)"
-    assert str(database.query(f"select sum(amount) /* all */ {coins}").iloc[0, 0]) == "2.123456789012345678"
+    total = database.query(f"select sum(amount) /* all */, 'Europe/Berlin' as \"zone/city\" {coins}")
+    assert str(total.iloc[0, 0]) == "2.123456789012345678"
     means = database.query("select avg(n), 10.0 / 3 * 1.19 from unnest(array[1, 1, 2]) n")
     assert means.dtypes.tolist() == [float, float]
 

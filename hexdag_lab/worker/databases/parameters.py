@@ -81,6 +81,11 @@ def _plain_scalar(name: str, value: Any) -> Any:
     return value
 
 
+def without_literals(sql: str, dialect: str) -> str:
+    """Return a statement without its texts, quoted names and comments."""
+    return re.sub(f"{_COMMENT}|{_LITERALS.get(dialect, _QUOTED)}", " ", sql, flags=re.DOTALL)
+
+
 def params_to_text(params: Params | None) -> str:
     """Return parameters in a form that fits into JSON, and is safe to read outside the sandbox."""
     return b64encode(plain.dumps(params)).decode()

@@ -18,6 +18,7 @@ from .location import Location, Params, QueryFailed
 from .query_line import Summary, packed, read_table
 from .server import ServerLocation, ServerUnavailable
 from .server_kind import Rows, ServerKind, Session
+lazy from .parameters import without_literals
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -28,7 +29,7 @@ MAX_BATCH_ROWS, MAX_BATCH_BYTES = 10_000, 1 * MB  #: as objects, rows take about
 BATCH_GROWTH = 4  #: the first batch has one row, since nothing tells how large the rows are
 CONNECT_SECONDS = 15
 MAX_SCALE = 1000  #: decimal places. For a column that declares none, psycopg2 gives a larger number
-_ROUNDS = re.compile(r"/(?!\*)(?<!\*/)|\^|\b(avg|stddev\w*|var\w*|sqrt|exp|ln|log\w*|pow\w*)\s*\(", re.IGNORECASE)
+_ROUNDS = re.compile(r"[/^]|\b(avg|stddev\w*|var\w*|sqrt|exp|ln|log\w*|pow\w*)\s*\(", re.IGNORECASE)
 _LESS = "filter or aggregate the rows in SQL"
 
 
@@ -108,7 +109,7 @@ class ServerQuery:
                     raise
                 zone = given.session.zone if given.session else ""
                 names = [column[0] for column in rows.description()]
-                rounded = _rounded_columns(self._sql, rows.description())
+                rounded = _rounded_columns(without_literals(self._sql, given.server.dialect), rows.description())
                 return Summary(names, rounded, zone, rows.filtered_tables())
 
     def _check_session(self, connection: Any) -> None:
