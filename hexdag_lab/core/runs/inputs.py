@@ -11,7 +11,9 @@ from hexdag_lab.core.dag.tasks import is_task
 
 from .value import ValueRef
 
-LOGIN = "a connection to "  #: with the name of a `Route`, what a node `waits_for`. No request has a space in its id
+LOGIN = (
+    "a connection to "  #: with the name of a `QueryRoute`, what a node `waits_for`. No request has a space in its id
+)
 
 
 def taken(entry: Entry, inputs: Mapping[str, ValueRef]) -> list[str]:

@@ -24,7 +24,7 @@ class EngineSocket(NamedTuple):
 
     path: str
     token: str
-    scope: str = ""  #: the lab and the run whose surroundings have it; see `Route`
+    scope: str = ""  #: the lab and the run whose surroundings have it; see `QueryRoute`
 
 
 @dataclass(frozen=True, slots=True)

@@ -15,7 +15,7 @@ from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.journal.hmac_key import HmacKey
 from hexdag_lab.worker.databases.database import engines_in
 from hexdag_lab.worker.databases.given_engines import given_engines
-from hexdag_lab.worker.databases.server import Route
+from hexdag_lab.worker.databases.server import QueryRoute
 
 if TYPE_CHECKING:
     from .connection import Connection
@@ -39,7 +39,7 @@ def inherit_engines(connection: Connection, run: str, key: str, source_keys: Seq
     """Let an input have the engines of those inputs from which it has got its value."""
     scope = scope_of(connection.shipping.key, run)
 
-    def new_route(route: Route) -> Route | None:
+    def new_route(route: QueryRoute) -> QueryRoute | None:
         source, bracket, place = route.input.partition("[")
         return route._replace(input=key + bracket + place) if route.scope == scope and source in source_keys else None
 
@@ -64,8 +64,8 @@ def starting(
 def serves_awaited(hmac_key: HmacKey, state: RunState) -> bool:
     """Whether this process has an engine for which a node of a run waits, or for which its cases may wait."""
     scope = scope_of(hmac_key, state.run)
-    routes = [Route.named(name, scope) for name in awaited_servers(state)]
+    routes = [QueryRoute.named(name, scope) for name in awaited_servers(state)]
     for version in state.queue.unloadable if state.queue else ():
         inputs = state.versions[int(version) - 1].inputs
-        routes += [Route(server, scope, key) for key, kept in inputs.items() for server in kept.servers]
+        routes += [QueryRoute(server, scope, key) for key, kept in inputs.items() for server in kept.servers]
     return any(map(given_engines.can_serve, routes))

@@ -34,7 +34,7 @@ from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.journal.hmac_key import HmacKey
 from hexdag_lab.worker.files.stamps import working_directory
 lazy from hexdag_lab.worker.databases.engine_socket import serving_socket
-lazy from hexdag_lab.worker.databases.server import FROM_VARIABLE, Route
+lazy from hexdag_lab.worker.databases.server import FROM_VARIABLE, QueryRoute
 
 from .moved_project import ProjectMoves, is_gone, read_moved_code, store_files
 from .pins import modules_of, read_pins
@@ -234,7 +234,7 @@ class RunSurroundings:
         sockets = self._latest[run].engine_sockets if run in self._latest else ()
         if not sockets:
             return False
-        return await asyncio.to_thread(serving_socket, sockets, Route.named(route, sockets[0].scope)) is not None
+        return await asyncio.to_thread(serving_socket, sockets, QueryRoute.named(route, sockets[0].scope)) is not None
 
     def directory(self, run: str) -> str:
         """Return the working directory of a run on this machine; empty if it has none."""

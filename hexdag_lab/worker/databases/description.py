@@ -13,7 +13,7 @@ from itertools import accumulate, takewhile
 from hexdag_lab.core.base.secrets import HIDDEN, masked_flags, masked_settings
 from hexdag_lab.core.base.wording import counted, natural, shortened
 
-from .schema import Schema, Table
+from .schema import DatabaseSchema, DatabaseTable
 
 MIN_GROUP = 4  #: tables whose names differ only in their digits
 MAX_CHECK = 200  #: characters. A longer check is left out, since a part of it would mean something else
@@ -29,7 +29,7 @@ _SECRET_IN_PROSE = re.compile(
 )
 
 
-def describe_schema(schema: Schema, room: int) -> str:
+def describe_schema(schema: DatabaseSchema, room: int) -> str:
     """Return at most `room` characters. If the columns do not fit, the text has the names of the tables."""
     if schema.error:
         return f"{schema.title} database, whose tables could not be listed: {schema.error}"[:room]
@@ -45,7 +45,7 @@ def describe_schema(schema: Schema, room: int) -> str:
     return (heading + _names_text(names, room - len(heading)))[:room]
 
 
-def _table_line(table: Table, comment_length: int) -> str:
+def _table_line(table: DatabaseTable, comment_length: int) -> str:
     if table.error:
         return f"{table.name} cannot be read: {shortened(_masked_line(table.error), MAX_CHECK)}"
     parts = []

@@ -24,7 +24,7 @@ from .location import FileLocation, Params, refusal
 lazy from . import duckdb_session, duckdb_views
 lazy from .duckdb_rows import read_duckdb
 lazy from .duckdb_schema import read_duckdb_schema
-lazy from .schema import Schema, quoted
+lazy from .schema import DatabaseSchema, quoted
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -72,7 +72,7 @@ class DuckDbLocation(FileLocation):
         with self._connect() as connection:
             return read_duckdb(connection, sql, params)
 
-    def schema(self) -> Schema:
+    def schema(self) -> DatabaseSchema:
         with self._connect() as connection:
             return read_duckdb_schema(connection)
 
@@ -242,7 +242,7 @@ def _check_committed(connection: Any, databases: list[_Database]) -> None:
         raise refusal(problem, "call its commit() or rollback() first")
 
 
-def _files_of(databases: list[_Database], current: str, views: list[duckdb_session.View]) -> dict[str, str]:
+def _files_of(databases: list[_Database], current: str, views: list[duckdb_session.DuckDbView]) -> dict[str, str]:
     """Return the path of each database. Of one in memory, only views can be repeated, and only for the usual one."""
     files = {}
     for database in databases:

@@ -1,10 +1,10 @@
-"""Reads the `Schema` of DuckDB."""
+"""Reads the `DatabaseSchema` of DuckDB."""
 
 from __future__ import annotations
 
 from typing import Any
 
-from .schema import Column, Schema, Table, quoted
+from .schema import DatabaseColumn, DatabaseSchema, DatabaseTable, quoted
 
 _PLACE = "database_name, schema_name"
 _TABLES = f"""
@@ -24,7 +24,7 @@ _KEYWORDS = "select keyword_name from duckdb_keywords() where keyword_category i
 _SESSION = "select current_database(), current_schema(), current_setting('TimeZone')"
 
 
-def read_duckdb_schema(connection: Any) -> Schema:
+def read_duckdb_schema(connection: Any) -> DatabaseSchema:
     import duckdb  # the user's own package
 
     def rows(sql: str) -> list[Any]:
@@ -38,7 +38,7 @@ def read_duckdb_schema(connection: Any) -> Schema:
     listing = rows(_TABLES)
     temporary_names = {name.lower() for database, _, name, _, _ in listing if database == "temp"}
 
-    tables: dict[tuple[str, ...], Table] = {}
+    tables: dict[tuple[str, ...], DatabaseTable] = {}
     for database, schema, name, comment, _ in listing:
         path = [database, schema, name]
         is_hidden = name.lower() in temporary_names
@@ -46,10 +46,10 @@ def read_duckdb_schema(connection: Any) -> Schema:
             path = [name]
         elif database == current_database and not is_hidden:
             path = [schema, name]
-        tables[database, schema, name] = Table(".".join(map(sql_name, path)), comment=comment or "")
+        tables[database, schema, name] = DatabaseTable(".".join(map(sql_name, path)), comment=comment or "")
     for *place, column, kind, comment in rows(_COLUMNS):
         if table := tables.get(tuple(place)):
-            table.columns.append(Column(sql_name(column), kind, comment or ""))
+            table.columns.append(DatabaseColumn(sql_name(column), kind, comment or ""))
     for *place, kind, text in rows(_CONSTRAINTS):
         if table := tables.get(tuple(place)):
             (table.checks if kind == "CHECK" else table.keys).append(text)
@@ -59,4 +59,4 @@ def read_duckdb_schema(connection: Any) -> Schema:
                 connection.sql(f"from {'.'.join(map(quoted, place))}")
         except duckdb.Error as error:
             tables[tuple(place)].error = str(error).partition("\n")[0]
-    return Schema("DuckDB", list(tables.values()), "information_schema.columns", zone)
+    return DatabaseSchema("DuckDB", list(tables.values()), "information_schema.columns", zone)

@@ -41,7 +41,7 @@ group by all having bool_or(database_name = 'temp') and bool_or(database_name <>
 _NEW_CONNECTION = "or give a new connection to the same database"
 
 
-class View(NamedTuple):
+class DuckDbView(NamedTuple):
     database: str
     schema: str
     name: str
@@ -57,8 +57,8 @@ class Setup(NamedTuple):
 
     settings: dict[str, str]
     statements: list[str]  #: those that make its variables and its temporary views
-    views: list[View]  #: all that work on it, also the stored ones
-    broken_views: list[View]
+    views: list[DuckDbView]  #: all that work on it, also the stored ones
+    broken_views: list[DuckDbView]
 
 
 def read_setup(connection: Any) -> Setup:
@@ -66,11 +66,11 @@ def read_setup(connection: Any) -> Setup:
     settings = _changed_settings(connection)
     if has_rows_left(connection):
         with connection.duplicate() as cursor:
-            views = [View(*row) for row in cursor.sql(_VIEWS).fetchall()]
+            views = [DuckDbView(*row) for row in cursor.sql(_VIEWS).fetchall()]
             _check_unlisted(connection, views, cursor.sql(_TABLES).fetchall())
         statements = []
     else:
-        views = [View(*row) for row in connection.sql(_VIEWS).fetchall()]
+        views = [DuckDbView(*row) for row in connection.sql(_VIEWS).fetchall()]
         frames = [view for view in views if view.database == "temp" and _REGISTERED_FRAME.search(view.sql)]
         views = [view for view in views if view not in frames]
         _check_nothing_hidden(connection, views, frames)
@@ -161,11 +161,11 @@ def _binds(connection: Any, sql: str) -> bool:
     return True
 
 
-def _works(connection: Any, view: View) -> bool:
+def _works(connection: Any, view: DuckDbView) -> bool:
     return "://" in view.sql or _binds(connection, view.select)  # DuckDB would call the host of a URL to find out
 
 
-def _variables(connection: Any, views: list[View]) -> list[str]:
+def _variables(connection: Any, views: list[DuckDbView]) -> list[str]:
     statements = []
     for name, value, kind in connection.sql("select name, value, type from duckdb_variables() order by 1").fetchall():
         if kind == '"NULL"' or value is None:
@@ -177,7 +177,7 @@ def _variables(connection: Any, views: list[View]) -> list[str]:
     return statements
 
 
-def _check_nothing_hidden(connection: Any, views: list[View], frames: list[View]) -> None:
+def _check_nothing_hidden(connection: Any, views: list[DuckDbView], frames: list[DuckDbView]) -> None:
     tables = connection.sql(_TABLES).fetchall()
     stored_names = {name.lower() for database, name in tables if database != "temp"}
     stored_names |= {view.name.lower() for view in views if view.database != "temp"}
@@ -194,7 +194,7 @@ def _check_nothing_hidden(connection: Any, views: list[View], frames: list[View]
         raise refusal(problem, f"drop that macro, {_NEW_CONNECTION}")
 
 
-def _check_unlisted(connection: Any, views: list[View], tables: list[tuple[str, str]]) -> None:
+def _check_unlisted(connection: Any, views: list[DuckDbView], tables: list[tuple[str, str]]) -> None:
     """A connection with rows left cannot list what it has, so each name that would matter is tried."""
     names = {name for _, name in tables} | {view.name for view in views}
     is_hiding = any(_binds(connection, f"from temp.main.{quoted(name)}") for name in names)

@@ -14,7 +14,7 @@ import duckdb  # the user's own package
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.serialization.data_values import is_table
 
-from .duckdb_session import View
+from .duckdb_session import DuckDbView
 from .location import refusal
 
 _HEAD = re.compile(r"""(?:"[^"]*"|[^"])*? AS """)  #: CREATE VIEW name AS
@@ -23,10 +23,10 @@ _FILE_NAME = re.compile(r".*(/.*|\.(csv|tsv|parquet|json|jsonl|ndjson|xlsx)(\.gz
 #: A function in Python poses as one of DuckDB's own.
 _CORE_FUNCTIONS = "select function_name from duckdb_functions() where internal and extension_name is null"
 
-Node = dict[str, Any]  #: of a query's syntax tree
+SqlNode = dict[str, Any]  #: of a query's syntax tree
 
 
-def paths_in_views(cursor: Any, views: list[View]) -> list[str]:
+def paths_in_views(cursor: Any, views: list[DuckDbView]) -> list[str]:
     """Return the paths and patterns that some views read. Raises `Refused` if a view could not work elsewhere."""
     if not views:
         return []
@@ -40,7 +40,7 @@ def paths_in_views(cursor: Any, views: list[View]) -> list[str]:
     return list(dict.fromkeys(paths))
 
 
-def check_python_variables(cursor: Any, broken_views: list[View]) -> None:
+def check_python_variables(cursor: Any, broken_views: list[DuckDbView]) -> None:
     """DuckDB looks for an unknown table among its caller's variables. So a view may work only for the user."""
     for view in broken_views:
         for node in _nodes_of(cursor, view):
@@ -57,13 +57,13 @@ def _is_table_of_a_caller(name: str) -> bool:
     return False
 
 
-def _nodes_of(cursor: Any, view: View) -> Iterator[Node]:
+def _nodes_of(cursor: Any, view: DuckDbView) -> Iterator[SqlNode]:
     query = _HEAD.sub("", view.sql, count=1)
     [(tree,)] = cursor.execute("select json_serialize_sql($1::varchar)", [query]).fetchall()
     return _nodes_below(json.loads(tree))
 
 
-def _nodes_below(tree: Any) -> Iterator[Node]:
+def _nodes_below(tree: Any) -> Iterator[SqlNode]:
     if isinstance(tree, dict):
         yield tree
         tree = list(tree.values())
@@ -72,7 +72,7 @@ def _nodes_below(tree: Any) -> Iterator[Node]:
             yield from _nodes_below(part)
 
 
-def _paths_in(node: Node, view: View) -> list[str]:
+def _paths_in(node: SqlNode, view: DuckDbView) -> list[str]:
     paths = []
     if node.get("type") == "BASE_TABLE" and _FILE_NAME.fullmatch(node["table_name"]):
         paths = [node["table_name"]]
@@ -83,7 +83,7 @@ def _paths_in(node: Node, view: View) -> list[str]:
     return paths
 
 
-def _texts_in(argument: Node, view: View) -> list[str]:
+def _texts_in(argument: SqlNode, view: DuckDbView) -> list[str]:
     expression = argument["expression"]
     if expression["class"] == "CONSTANT":
         return [expression["literal"]["text"]]
@@ -92,7 +92,7 @@ def _texts_in(argument: Node, view: View) -> list[str]:
     raise _unrepeatable(view, "a path that it computes")
 
 
-def _unrepeatable(view: View, need: str) -> Refused:
+def _unrepeatable(view: DuckDbView, need: str) -> Refused:
     problem = f"the view {view.name} needs {need}, which an agent's query cannot reach"
     return refusal(problem, f"store its rows as a table with `create table … as from {view.name}`, and drop the view")
 

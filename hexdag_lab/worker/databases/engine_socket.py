@@ -22,7 +22,7 @@ from hexdag_lab.worker.services import own_engine_socket
 from .given_engines import given_engines
 from .location import Params
 from .query_line import ForwardedQuery, answer, send_ending
-from .server import Route, ServerUnavailable
+from .server import QueryRoute, ServerUnavailable
 from .server_query import GivenEngine, ServerQuery
 
 REPLY_SECONDS = 10  #: for whether a process has an engine. A kernel that is in one long call of C takes longer
@@ -63,11 +63,11 @@ def _serve(line: BrokerLine, token: str) -> None:
         if "sql" in request:
             send_ending(line, answer(line, request, _requested_query))
         else:
-            line.send({"can_serve": given_engines.can_serve(Route(*request["route"]))})
+            line.send({"can_serve": given_engines.can_serve(QueryRoute(*request["route"]))})
 
 
 def _requested_query(request: Json, params: Params | None) -> ServerQuery:
-    given = given_engines.engine_for(Route(*request["route"]))
+    given = given_engines.engine_for(QueryRoute(*request["route"]))
     if request["for_agent"]:
         check_limited(given)
     return ServerQuery(given, request["sql"], params, request["seconds"])
@@ -82,7 +82,7 @@ def check_limited(given: GivenEngine) -> None:
 # -- The side of workers and of the leader
 
 
-def serving_socket(sockets: Iterable[EngineSocket], route: Route) -> EngineSocket | None:
+def serving_socket(sockets: Iterable[EngineSocket], route: QueryRoute) -> EngineSocket | None:
     """Return the first socket whose process is still there, on this host, and has an engine for a route."""
     for each in sockets:
         with suppress(OSError), closing(_line_to(each, REPLY_SECONDS)) as line:
@@ -92,7 +92,7 @@ def serving_socket(sockets: Iterable[EngineSocket], route: Route) -> EngineSocke
     return None
 
 
-def forward(sockets: Iterable[EngineSocket], route: Route, request: Json, params: Params | None) -> ForwardedQuery:
+def forward(sockets: Iterable[EngineSocket], route: QueryRoute, request: Json, params: Params | None) -> ForwardedQuery:
     """Return a query that runs in the process with a route's engine. `request` has "sql", "seconds" and "for_agent"."""
     gone = f"the program that gave the engine for {route.server} has ended; call hx.Database(engine) in another"
     for each in sockets:

@@ -12,7 +12,7 @@ from threading import RLock
 from typing import Any
 from weakref import WeakSet
 
-from .server import Route, ServerUnavailable, short_digest
+from .server import QueryRoute, ServerUnavailable, short_digest
 from .server_query import GivenEngine
 
 
@@ -21,7 +21,7 @@ class GivenEngines:
 
     def __init__(self) -> None:
         self._lock = RLock()
-        self._bound: dict[Route, GivenEngine] = {}
+        self._bound: dict[QueryRoute, GivenEngine] = {}
         self._latest: dict[tuple[str, str], Any] = {}  # engines by scope and input; a revert may need earlier ones
         self._offered: dict[str, GivenEngine] = {}  # the latest of `hx.Database`, by each key that it fits
         self._rivals: dict[str, WeakSet[Any]] = {}  # all such engines that the user still has
@@ -44,9 +44,9 @@ class GivenEngines:
             names = [input_name, *(heir for heir in heirs if former and self._latest.get((scope, heir)) is former)]
             for name in names:
                 self._latest[scope, name] = given.engine
-                self._bound |= {Route(key, scope, name): given for key in _keys_of(given)}
+                self._bound |= {QueryRoute(key, scope, name): given for key in _keys_of(given)}
 
-    def copy(self, new_route: Callable[[Route], Route | None]) -> None:
+    def copy(self, new_route: Callable[[QueryRoute], QueryRoute | None]) -> None:
         """Let further inputs have the engines of others. `new_route` returns None for a route to leave alone."""
         with self._lock:
             copies = {new: given for route, given in self._bound.items() if (new := new_route(route))}
@@ -57,14 +57,14 @@ class GivenEngines:
         """Like `can_serve`, for the name of a route and a run of any lab."""
         with self._lock:
             scopes = {route.scope for route in self._bound if route.scope.partition("/")[2] == run}
-            return any(self.can_serve(Route.named(name, scope)) for scope in ("", *scopes))
+            return any(self.can_serve(QueryRoute.named(name, scope)) for scope in ("", *scopes))
 
-    def can_serve(self, route: Route) -> bool:
+    def can_serve(self, route: QueryRoute) -> bool:
         """Whether `engine_for` has an answer, which may be a refusal."""
         with self._lock:
             return route in self._bound or bool(self._of_same_variable(route)) or route.server in self._offered
 
-    def engine_for(self, route: Route) -> GivenEngine:
+    def engine_for(self, route: QueryRoute) -> GivenEngine:
         """Raises `ServerUnavailable` unless exactly one engine is meant."""
         with self._lock:
             if route in self._bound:
@@ -79,7 +79,7 @@ class GivenEngines:
                 self._bound[route] = given
             return given
 
-    def _of_same_variable(self, route: Route) -> list[GivenEngine]:
+    def _of_same_variable(self, route: QueryRoute) -> list[GivenEngine]:
         """Return the engines that other questions of the run have taken from this input's variable."""
         wanted = _of_variable(route)
         engines = {id(given.engine): given for other, given in self._bound.items() if _of_variable(other) == wanted}
@@ -102,11 +102,11 @@ def _lacks_word(old: GivenEngine, new: GivenEngine) -> bool:
     return old.engine is new.engine and old.server == new.server and not old.is_limited
 
 
-def _of_variable(route: Route) -> Route:
+def _of_variable(route: QueryRoute) -> QueryRoute:
     return route._replace(input=route.input.split(".", 1)[-1])
 
 
-def _ambiguous(route: Route) -> ServerUnavailable:
+def _ambiguous(route: QueryRoute) -> ServerUnavailable:
     problem = f"two given engines fit {route.input or route.server}, and they may give different rows"
     fix = "give the right one by name: run the question's cell, or call run.fork(inputs=…)"
     return ServerUnavailable(f"{problem}; {fix if route.input else 'give the right one as an input of the run'}")

@@ -11,7 +11,7 @@ from hexdag_lab.core.base.errors import HexdagError, Refused
 if TYPE_CHECKING:
     import pandas as pd
 
-    from .schema import Schema
+    from .schema import DatabaseSchema
 
 Params = Mapping[str, Any]  #: the values for the `:name`s of a query
 
@@ -42,7 +42,7 @@ class Location(ABC):
     def query(self, sql: str, params: Params | None = None) -> pd.DataFrame:
         """Run one statement. `params` come from `plain_params`; without them, the SQL goes as it is written."""
 
-    def schema(self) -> Schema:
+    def schema(self) -> DatabaseSchema:
         from .server_schema import read_server_schema  # it imports this module
 
         return read_server_schema(self)

@@ -8,7 +8,7 @@ from math import ceil, inf
 from typing import Any
 
 from .location import Params
-from .server_kind import TEMPORARY_TABLES, UNCOMMITTED_WRITES, Rows, ServerKind, Session
+from .server_kind import TEMPORARY_TABLES, UNCOMMITTED_WRITES, RowStream, ServerKind, Session
 
 #: The others of the 600 variables change no result, or differ between any two connections.
 _VARIABLES = (
@@ -43,7 +43,7 @@ class MySql(ServerKind):
         return Session(connection.engine.url.username or user.rpartition("@")[0], database, settings, chosen)
 
     @contextmanager
-    def start(self, connection: Any, sql: str, params: Params | None, seconds: float) -> Iterator[Rows]:
+    def start(self, connection: Any, sql: str, params: Params | None, seconds: float) -> Iterator[RowStream]:
         if seconds < inf:  # for the case that this process dies, and so cannot end the query
             is_mariadb = connection.dialect.is_mariadb
             name, limit = (

@@ -12,7 +12,7 @@ from time import monotonic
 from typing import Any
 
 from .location import Params, QueryFailed
-from .server_kind import TEMPORARY_TABLES, UNCOMMITTED_WRITES, Rows, ServerKind, Session
+from .server_kind import TEMPORARY_TABLES, UNCOMMITTED_WRITES, RowStream, ServerKind, Session
 lazy from .parameters import bind_for_postgresql
 
 # psycopg2 would run "select 1; commit; delete …". PL/pgSQL opens a cursor only for a single statement that has rows.
@@ -101,7 +101,7 @@ class PostgreSql(ServerKind):
         return like._replace(settings=settings, zone=settings["TimeZone"])
 
     @contextmanager
-    def start(self, connection: Any, sql: str, params: Params | None, seconds: float) -> Iterator[Rows]:
+    def start(self, connection: Any, sql: str, params: Params | None, seconds: float) -> Iterator[RowStream]:
         if params is not None:
             sql = bind_for_postgresql(sql, params)
         limit = connection.exec_driver_sql("select setting::int from pg_settings where name = 'statement_timeout'")
@@ -128,7 +128,7 @@ class PostgreSql(ServerKind):
             if statements.rows(_MAY_MOVE_SEQUENCES)[0][0]:
                 _refuse_resets(sql, statements.rows)
             statements.execute(_OPEN_CURSOR)
-            yield Rows(
+            yield RowStream(
                 lambda count: statements.rows(f"fetch {count} from hexdag_rows"),
                 lambda: cursor.description,
                 lambda: [name for (name,) in statements.rows(_FILTERED_TABLES)],

@@ -1,4 +1,4 @@
-"""`Schema`: what a database says about its tables, in one form for all dialects. Names are quoted as SQL needs them."""
+"""What a database says about its tables, in one form for all dialects. Names are quoted as SQL needs them."""
 
 from __future__ import annotations
 
@@ -6,18 +6,18 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 
-class Column(NamedTuple):
+class DatabaseColumn(NamedTuple):
     name: str
     type: str  #: with the labels of an enum
     comment: str = ""
 
 
 @dataclass
-class Table:
+class DatabaseTable:
     """A table or a view."""
 
     name: str  #: with its schema, where a query needs that
-    columns: list[Column] = field(default_factory=list)
+    columns: list[DatabaseColumn] = field(default_factory=list)
     keys: list[str] = field(default_factory=list)
     checks: list[str] = field(default_factory=list)
     comment: str = ""
@@ -25,9 +25,9 @@ class Table:
     error: str = ""  #: why no query can read it
 
 
-class Schema(NamedTuple):
+class DatabaseSchema(NamedTuple):
     title: str  #: of the dialect
-    tables: list[Table]
+    tables: list[DatabaseTable]
     catalog: str  #: where a query finds the columns, if they do not fit into a description
     zone: str = ""  #: the session's time zone
     error: str = ""  #: why the tables could not be listed

@@ -28,7 +28,7 @@ class ServerUnavailable(HexdagError):
     """A server cannot be reached, or has dropped the connection. No other query would mend that."""
 
 
-class Route(NamedTuple):
+class QueryRoute(NamedTuple):
     """Says which engine a query needs."""
 
     server: str  #: a `ServerLocation.key`
@@ -41,7 +41,7 @@ class Route(NamedTuple):
         return f"{self.server}{_AS}{self.input}"
 
     @classmethod
-    def named(cls, name: str, scope: str) -> Route:
+    def named(cls, name: str, scope: str) -> QueryRoute:
         server, _, input_name = name.partition(_AS)
         return cls(server, scope, input_name)
 
@@ -57,7 +57,7 @@ class ServerLocation(Location):
     settings: str = ""  #: a digest of those that choose rows, by which an engine is recognised after a restart
     variable: str = ""  #: of the environment, with a URL from which each worker makes the engine
     is_vouched_for: bool = False  #: the owner has said that the account in `variable` cannot write
-    scope: str = ""  #: as in `Route`. A worker sets it when it reads an input, so it is not stored
+    scope: str = ""  #: as in `QueryRoute`. A worker sets it when it reads an input, so it is not stored
     input: str = ""  #: likewise
 
     @property
@@ -73,8 +73,8 @@ class ServerLocation(Location):
         return f"{self.address}#{self.settings or short_digest(self.search_path)}"
 
     @property
-    def route(self) -> Route:
-        return Route(self.key, self.scope, self.input)
+    def route(self) -> QueryRoute:
+        return QueryRoute(self.key, self.scope, self.input)
 
     def query(self, sql: str, params: Params | None = None) -> pd.DataFrame:
         return (querying.in_sandbox or query_on_worker)(self, sql, params)

@@ -32,7 +32,7 @@ class Session(NamedTuple):
         return [name for name, value in self.settings.items() if other.settings.get(name, value) != value]
 
 
-class Rows(NamedTuple):
+class RowStream(NamedTuple):
     """The result of a statement that has begun."""
 
     fetch: Callable[[int], Sequence[Any]]  #: returns at most so many further rows
@@ -53,7 +53,7 @@ class ServerKind:
         return None
 
     @contextmanager
-    def start(self, connection: Any, sql: str, params: Params | None, seconds: float) -> Iterator[Rows]:
+    def start(self, connection: Any, sql: str, params: Params | None, seconds: float) -> Iterator[RowStream]:
         """Begin one statement, which the server ends after `seconds` if it can. Nothing is committed."""
         if _has_autocommit(connection):
             connection.dialect.set_isolation_level(connection.connection, connection.default_isolation_level)
@@ -67,7 +67,7 @@ class ServerKind:
             raise QueryFailed("the statement has no rows, and a query may only read")
         description = result.cursor.description
         try:
-            yield Rows(result.fetchmany, lambda: description)
+            yield RowStream(result.fetchmany, lambda: description)
         finally:
             with suppress(Exception):  # rows that were left unread end with the error of their cancelled query
                 result.cursor.close()  # `result.close` would log that error

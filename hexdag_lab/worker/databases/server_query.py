@@ -17,7 +17,7 @@ from hexdag_lab.core.runs.sandbox import GB, MB
 from .location import Location, Params, QueryFailed
 from .query_line import Summary, packed, read_table
 from .server import ServerLocation, ServerUnavailable
-from .server_kind import Rows, ServerKind, Session
+from .server_kind import RowStream, ServerKind, Session
 lazy from .parameters import without_literals
 
 if TYPE_CHECKING:
@@ -124,7 +124,7 @@ class ServerQuery:
         if self._is_cancelled:  # between two statements, when the server had nothing to cancel
             raise QueryFailed("the query was cancelled")
 
-    def _send_rows(self, rows: Rows, send_batch: Callable[[bytes], None]) -> None:
+    def _send_rows(self, rows: RowStream, send_batch: Callable[[bytes], None]) -> None:
         count, total_rows, total_bytes = 1, 0, 0
         while batch := self._fetch(rows, count):
             data = packed(batch)
@@ -138,7 +138,7 @@ class ServerQuery:
             fitting_rows = MAX_BATCH_BYTES * len(batch) // len(data) + 1
             count = min(BATCH_GROWTH * count, MAX_BATCH_ROWS, fitting_rows)
 
-    def _fetch(self, rows: Rows, count: int) -> Sequence[Any]:
+    def _fetch(self, rows: RowStream, count: int) -> Sequence[Any]:
         self._check_cancelled()
         return rows.fetch(count)
 

@@ -1,11 +1,11 @@
-"""Reads the `Schema` of a server from its catalog."""
+"""Reads the `DatabaseSchema` of a server from its catalog."""
 
 from __future__ import annotations
 
 from typing import Any, NamedTuple
 
 from .location import Location, QueryFailed
-from .schema import Column, Schema, Table, quoted
+from .schema import DatabaseColumn, DatabaseSchema, DatabaseTable, quoted
 
 
 class _Catalog(NamedTuple):
@@ -86,7 +86,7 @@ _STANDARD = _Catalog(
 _CATALOGS = {"postgresql": _POSTGRESQL, "mysql": _MYSQL, "mariadb": _MARIADB}
 
 
-def read_server_schema(server: Location) -> Schema:
+def read_server_schema(server: Location) -> DatabaseSchema:
     catalog = _CATALOGS.get(server.dialect, _STANDARD)
     if catalog is _MYSQL and "MariaDB" in _rows(server, "select version()")[0][0]:  # its URL may begin with mysql
         catalog = _MARIADB
@@ -96,13 +96,13 @@ def read_server_schema(server: Location) -> Schema:
     except QueryFailed as error:
         if catalog is not _STANDARD:
             raise
-        return Schema(title, [], catalog.advice, error=str(error))
+        return DatabaseSchema(title, [], catalog.advice, error=str(error))
 
-    tables: dict[str, Table] = {}
+    tables: dict[str, DatabaseTable] = {}
     for name, column, kind, comment in columns:
         if catalog is _STANDARD and not column.isidentifier():
             column = quoted(column)
-        tables.setdefault(name, Table(name)).columns.append(Column(column, kind, comment))
+        tables.setdefault(name, DatabaseTable(name)).columns.append(DatabaseColumn(column, kind, comment))
     for name, key in _optional_rows(server, catalog.keys):
         if name in tables:
             tables[name].keys.append(key)
@@ -114,7 +114,7 @@ def read_server_schema(server: Location) -> Schema:
             tables[name].comment = comment
             tables[name].is_filtered = bool(is_filtered)
     zones = _optional_rows(server, catalog.zone)
-    return Schema(title, list(tables.values()), catalog.advice, zones[0][0] if zones else "")
+    return DatabaseSchema(title, list(tables.values()), catalog.advice, zones[0][0] if zones else "")
 
 
 def _rows(server: Location, sql: str) -> list[tuple[Any, ...]]:

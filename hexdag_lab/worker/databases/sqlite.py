@@ -20,7 +20,7 @@ from uuid import UUID
 
 from .location import FileLocation, Params, refusal
 lazy from .parameters import bind
-lazy from .schema import Schema, quoted
+lazy from .schema import DatabaseSchema, quoted
 lazy from .sqlite_schema import read_sqlite_schema
 lazy from .tables import table_of
 
@@ -59,7 +59,7 @@ class _Sqlite(FileLocation):
             cursor = connection.execute(sql, values)
             return table_of(cursor.fetchall(), [column[0] for column in cursor.description or ()])
 
-    def schema(self) -> Schema:
+    def schema(self) -> DatabaseSchema:
         with self.connect() as connection:
             return read_sqlite_schema(connection)
 

@@ -1,4 +1,4 @@
-"""Reads the `Schema` of SQLite. Its comments and checks exist only in the text of each CREATE TABLE."""
+"""Reads the `DatabaseSchema` of SQLite. Its comments and checks exist only in the text of each CREATE TABLE."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from functools import lru_cache
 from itertools import groupby
 from operator import itemgetter
 
-from .schema import Column, Schema, Table, quoted
+from .schema import DatabaseColumn, DatabaseSchema, DatabaseTable, quoted
 
 _TOKEN = re.compile(
     r"""--[^\n]*|/\*.*?\*/|'(?:[^']|'')*'|"(?:[^"]|"")*"|`[^`]*`|\[[^\]]*\]|\w+|\s+|.""", flags=re.DOTALL
@@ -18,7 +18,7 @@ _TOKEN = re.compile(
 _WHOLE_TABLE = -1  #: in place of a column's position
 
 
-def read_sqlite_schema(connection: sqlite3.Connection) -> Schema:
+def read_sqlite_schema(connection: sqlite3.Connection) -> DatabaseSchema:
     databases = [name for _, name, _ in connection.execute("pragma database_list")]
     databases.sort(key=lambda database: database != "temp")  # in the order in which SQLite looks for a name
     tables = []
@@ -33,11 +33,11 @@ def read_sqlite_schema(connection: sqlite3.Connection) -> Schema:
             elif database != "main" or name.lower() in temporary_names:
                 table.name = f"{_sql_name(database)}.{table.name}"
             tables.append(table)
-    return Schema("SQLite", tables, "pragma_table_info('NAME')")
+    return DatabaseSchema("SQLite", tables, "pragma_table_info('NAME')")
 
 
-def _read_table(connection: sqlite3.Connection, database: str, name: str, sql: str) -> Table:
-    table = Table(_sql_name(name))
+def _read_table(connection: sqlite3.Connection, database: str, name: str, sql: str) -> DatabaseTable:
+    table = DatabaseTable(_sql_name(name))
     try:
         listing = "select name, type, pk, hidden from pragma_table_xinfo(?, ?) order by cid"
         columns = connection.execute(listing, (name, database)).fetchall()
@@ -53,7 +53,7 @@ def _read_table(connection: sqlite3.Connection, database: str, name: str, sql: s
     table.comment = comments.get(_WHOLE_TABLE, "")
     for position, (column, kind, _, hidden) in enumerate(columns):
         if hidden != 1:  # other numbers stand for generated columns
-            table.columns.append(Column(_sql_name(column), kind, comments.get(position, "")))
+            table.columns.append(DatabaseColumn(_sql_name(column), kind, comments.get(position, "")))
     if key_columns := [_sql_name(column) for column, _, is_key, _ in columns if is_key]:
         table.keys.append(f"PRIMARY KEY ({', '.join(key_columns)})")
     table.keys += _foreign_keys(connection, database, name)

@@ -23,7 +23,7 @@ from hexdag_lab.core.base.data_secrets import is_password_name
 from hexdag_lab.core.base.encoding import lenient_text
 from hexdag_lab.serialization.data_values import secret_place
 from hexdag_lab.worker.databases.database import Database, locate_database_file
-from hexdag_lab.worker.databases.schema import Column
+from hexdag_lab.worker.databases.schema import DatabaseColumn
 
 from .file_text import FIRST_LINES, HEAD_BYTES, HEAD_ROWS, PARQUET, WORKBOOKS, GivenFile, header_rows, sampled_groups
 
@@ -101,7 +101,7 @@ def _suspects_in_database(database: Database) -> list[Suspect]:
     return [_suspect_in_table(database, location.dialect, table.name, column.name) for table, column in columns]
 
 
-def _may_hold_secrets(column: Column) -> bool:
+def _may_hold_secrets(column: DatabaseColumn) -> bool:
     name = column.name.strip('"`')
     return is_password_name(name) or (_is_suspect(name) and not _NUMERIC_TYPE.match(column.type))
 
@@ -175,7 +175,7 @@ def _suspects_in_parquet(path: str) -> list[Suspect]:
             for batch in file.iter_batches(columns=[name]):
                 yield from batch.column(0).to_pylist()
 
-    columns = (Column(field.name, str(field.type)) for field in read_schema(path))
+    columns = (DatabaseColumn(field.name, str(field.type)) for field in read_schema(path))
     names = (column.name for column in columns if _may_hold_secrets(column))
     return [_suspect_in_file(name, partial(read_cells, name)) for name in names]
 
