@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 import warnings
 from collections.abc import Callable
 from pathlib import Path
@@ -23,8 +24,6 @@ def clerk(answer: str, folder: Path, *, approve: bool = True) -> hx.Agent:
         return amount
 
     def work(inputs: dict[str, Any]) -> str:
-        import time
-
         if inputs["task"] == "Pay.":
             pay(900)
         while inputs["task"] == "Wait." and not (folder / "go").exists():
@@ -78,7 +77,12 @@ def test_an_agent_that_is_not_added_again_goes_on_as_it_was_stored(url: str, tmp
 
 
 def test_an_attempt_that_has_begun_keeps_the_old_agent_and_is_named(pool: str, tmp_path: Path) -> None:
-    dag = one_task("Wait.").add_node(hx.task("clerk", "Sum up.", title="Summary").after("job"))
+    def gate() -> None:
+        while not (tmp_path / "go").exists():
+            time.sleep(0.01)
+
+    # A task below another agent's node would not be submitted ahead.
+    dag = one_task("Wait.").add_node(gate).add_node(hx.task("clerk", "Sum up.", title="Summary").after("gate"))
     with hx.Lab(pool=pool, store=f"sqlite:///{tmp_path}/lab.db") as lab:
         lab.add_agent(clerk("old", tmp_path))
         run = lab.start(dag)
@@ -89,7 +93,7 @@ def test_an_attempt_that_has_begun_keeps_the_old_agent_and_is_named(pool: str, t
         (tmp_path / "go").touch()
 
         assert "has begun job with the earlier clerk" in warning
-        assert run.wait(WAIT) == {"job": "old", "summary": "new"}
+        assert run.wait(WAIT) == {"gate": None, "job": "old", "summary": "new"}
 
 
 @pytest.mark.parametrize(("approve", "count"), [(True, 0), (False, 1)], ids=["the same", "another mark on a tool"])
