@@ -93,7 +93,11 @@ def test_a_dashboard_in_a_layout_forgets_the_token_too(proposed_lab: hx.Lab, pag
     from hexdag_lab.views.web import dashboard
 
     session = dashboard.session
-    monkeypatch.setattr(dashboard, "session", lambda *given: pn.Column("# Our lab", session(*given)))
+
+    def in_layout(*given: Any, **options: Any) -> Any:
+        return pn.Column("# Our lab", session(*given, **options))
+
+    monkeypatch.setattr(dashboard, "session", in_layout)
     with closing(Serving(proposed_lab, {TOKEN: "dana"})) as serving:
         page = pages.open(f"{serving.address}?token={TOKEN}&mine=1")
         page.get_by_text(DANA).wait_for(timeout=40_000)
