@@ -8,24 +8,18 @@ from threading import Lock
 from typing import TYPE_CHECKING, Any
 
 from hexdag_lab.core.base.encoding import composed
-from hexdag_lab.core.machine.questions.questions import awaited_servers
-from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.runtime.journal import store_schema
-from hexdag_lab.runtime.journal.hmac_key import HmacKey
 from hexdag_lab.worker.databases.database import engines_in
 from hexdag_lab.worker.databases.given_engines import given_engines
 from hexdag_lab.worker.databases.server import QueryRoute
+
+from .shared_surroundings import scope_of
 
 if TYPE_CHECKING:
     from .connection import Connection
 
 _starting = Lock()
-
-
-def scope_of(hmac_key: HmacKey, run: str) -> str:
-    """Name a run within this process, whose labs may all have a "run-1"."""
-    return f"{hmac_key.mac('engines', '')[:12]}/{run}"
 
 
 def give_engines(connection: Connection, run: str, key: str, value: Any, heirs: Sequence[str] = ()) -> None:
@@ -59,13 +53,3 @@ def starting(
                 if inputs[composed(name)].servers:
                     give_engines(connection, run, composed(name), value)
         yield
-
-
-def serves_awaited(hmac_key: HmacKey, state: RunState) -> bool:
-    """Whether this process has an engine for which a node of a run waits, or for which its cases may wait."""
-    scope = scope_of(hmac_key, state.run)
-    routes = [QueryRoute.named(name, scope) for name in awaited_servers(state)]
-    for version in state.queue.unloadable if state.queue else ():
-        inputs = state.versions[int(version) - 1].inputs
-        routes += [QueryRoute(server, scope, key) for key, kept in inputs.items() for server in kept.servers]
-    return any(map(given_engines.can_serve, routes))

@@ -19,6 +19,8 @@ from functools import partial
 from typing import Any, Protocol, TypeVar
 
 from hexdag_lab.core.base.errors import HexdagError, StoreUnavailable
+from hexdag_lab.core.machine.questions.questions import awaited_servers
+from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.surroundings import EngineSocket, RunNotice, Surroundings
 from hexdag_lab.lab.kernel import current_shell
 from hexdag_lab.ports import CommitRefused, Store
@@ -30,11 +32,12 @@ from hexdag_lab.worker.services import own_engine_socket
 from hexdag_lab.worker.surroundings.context_models import context_notices
 from hexdag_lab.worker.surroundings.process import here
 from hexdag_lab.worker.surroundings.settings import remember_main_thread
+lazy from hexdag_lab.worker.databases.given_engines import given_engines
+lazy from hexdag_lab.worker.databases.server import QueryRoute
 
 from .client import LabClient
 from .held_runs import HeldRuns
 from .storage import DiskNotice
-lazy from .engines import scope_of, serves_awaited
 
 T = TypeVar("T")
 
@@ -208,3 +211,18 @@ class SharedSurroundings:
     def _cell_ended(self, _: object) -> None:
         remember_main_thread()
         self.show()
+
+
+def scope_of(hmac_key: HmacKey, run: str) -> str:
+    """Name a run within this process, whose labs may all have a "run-1"."""
+    return f"{hmac_key.mac('engines', '')[:12]}/{run}"
+
+
+def serves_awaited(hmac_key: HmacKey, state: RunState) -> bool:
+    """Whether this process has an engine for which a node of a run waits, or for which its cases may wait."""
+    scope = scope_of(hmac_key, state.run)
+    routes = [QueryRoute.named(name, scope) for name in awaited_servers(state)]
+    for version in state.queue.unloadable if state.queue else ():
+        inputs = state.versions[int(version) - 1].inputs
+        routes += [QueryRoute(server, scope, key) for key, kept in inputs.items() for server in kept.servers]
+    return any(map(given_engines.can_serve, routes))

@@ -15,7 +15,7 @@ from hexdag_lab.serialization.data_values import leaves_of
 
 from .duckdb_file import DuckDbLocation, locate_duckdb, query_duckdb
 from .location import Location, Params, refusal
-from .server import ServerLocation
+from .server import ServerLocation, querying
 from .server_query import GivenEngine, GivenServer
 from .sqlite import SqliteLocation, locate_sqlite
 lazy from .description import describe_schema
@@ -23,6 +23,7 @@ lazy from .engine_socket import open_socket
 lazy from .engines import check_engine, check_for_agents, engine_from_environment
 lazy from .given_engines import given_engines
 lazy from .parameters import plain_params
+lazy from .routed_server import RoutedServer
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -97,13 +98,13 @@ class Database(DataSource):
             params = plain_params(params)
         if _is_duckdb(self._connection):  # it may be in memory, or have settings with which no other can be opened
             return query_duckdb(self._connection, sql, params)
-        return self._locate(checks_again=True).query(sql, params)
+        return reachable(self._locate(checks_again=True)).query(sql, params)
 
     def paths(self) -> tuple[str, ...]:
         return self._locate().paths()
 
     def describe(self, room: int) -> str:
-        return _USAGE + describe_schema(self._locate().schema(), room - len(_USAGE))
+        return _USAGE + describe_schema(reachable(self._locate()).schema(), room - len(_USAGE))
 
     def identity(self) -> str:
         return self._locate().address
@@ -118,6 +119,13 @@ class Database(DataSource):
         if not isinstance(self._connection, Location):
             return f"<hx.Database of a {type(self._connection).__name__}>"
         return f"<hx.Database {self._connection.name!r}>"
+
+
+def reachable(location: Location) -> Location:
+    """Return a location that this process can query. A stored server cannot connect by itself."""
+    if isinstance(location, ServerLocation) and querying.in_sandbox is None:
+        return RoutedServer(location)
+    return location
 
 
 def is_connection(value: Any) -> bool:

@@ -42,10 +42,9 @@ class Location(ABC):
     def query(self, sql: str, params: Params | None = None) -> pd.DataFrame:
         """Run one statement. `params` come from `plain_params`; without them, the SQL goes as it is written."""
 
+    @abstractmethod
     def schema(self) -> DatabaseSchema:
-        from .server_schema import read_server_schema  # it imports this module
-
-        return read_server_schema(self)
+        """Read what the database says about its tables."""
 
 
 class FileLocation(Location):

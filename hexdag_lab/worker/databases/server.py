@@ -15,7 +15,8 @@ from typing import TYPE_CHECKING, NamedTuple
 from hexdag_lab.core.base.errors import HexdagError
 
 from .location import Location, Params
-lazy from .routing import query_on_worker
+lazy from .schema import DatabaseSchema
+lazy from .server_schema import read_server_schema
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -77,7 +78,11 @@ class ServerLocation(Location):
         return QueryRoute(self.key, self.scope, self.input)
 
     def query(self, sql: str, params: Params | None = None) -> pd.DataFrame:
-        return (querying.in_sandbox or query_on_worker)(self, sql, params)
+        assert querying.in_sandbox is not None, "outside of the sandbox, queries go through `RoutedServer`"
+        return querying.in_sandbox(self, sql, params)
+
+    def schema(self) -> DatabaseSchema:
+        return read_server_schema(self)
 
 
 class Querying:

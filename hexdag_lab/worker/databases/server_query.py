@@ -19,6 +19,8 @@ from .query_line import Summary, packed, read_table
 from .server import ServerLocation, ServerUnavailable
 from .server_kind import RowStream, ServerKind, Session
 lazy from .parameters import without_literals
+lazy from .schema import DatabaseSchema
+lazy from .server_schema import read_server_schema
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -179,6 +181,9 @@ class GivenServer(Location):
 
     def query(self, sql: str, params: Params | None = None) -> pd.DataFrame:
         return read_table(ServerQuery(self.given, sql, params))
+
+    def schema(self) -> DatabaseSchema:
+        return read_server_schema(self)
 
 
 def _rounded_columns(sql: str, description: Sequence[Any]) -> list[int]:

@@ -17,7 +17,7 @@ from hexdag_lab.model_calls.formats.format import Json
 from hexdag_lab.worker.databases.location import Params, QueryFailed
 from hexdag_lab.worker.databases.query_line import ForwardedQuery, Query, Summary, answer, read_table, send_ending
 from hexdag_lab.worker.databases.server import ServerLocation, ServerUnavailable, querying
-lazy from hexdag_lab.worker.databases.routing import make_query
+lazy from hexdag_lab.worker.databases.routed_server import make_query
 
 if TYPE_CHECKING:
     import pandas as pd

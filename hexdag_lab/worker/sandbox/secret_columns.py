@@ -22,7 +22,7 @@ import pandas as pd
 from hexdag_lab.core.base.data_secrets import is_password_name
 from hexdag_lab.core.base.encoding import lenient_text
 from hexdag_lab.serialization.data_values import secret_place
-from hexdag_lab.worker.databases.database import Database, locate_database_file
+from hexdag_lab.worker.databases.database import Database, locate_database_file, reachable
 from hexdag_lab.worker.databases.schema import DatabaseColumn
 
 from .file_text import FIRST_LINES, HEAD_BYTES, HEAD_ROWS, PARQUET, WORKBOOKS, GivenFile, header_rows, sampled_groups
@@ -96,7 +96,7 @@ def _text_of(cell: Any) -> str:
 
 def _suspects_in_database(database: Database) -> list[Suspect]:
     location = database._locate()
-    tables = (table for table in location.schema().tables if not table.error)
+    tables = (table for table in reachable(location).schema().tables if not table.error)
     columns = ((table, column) for table in tables for column in table.columns if _may_hold_secrets(column))
     return [_suspect_in_table(database, location.dialect, table.name, column.name) for table, column in columns]
 
