@@ -331,7 +331,12 @@ def test_a_card_of_the_side_bar_names_its_run_follows_the_theme_and_keeps_the_li
     card.get_by_role("button", name="Approve").click()
     expect(card).to_contain_text("accepts 1 s at most")  # JupyterLab alone takes longer to start
     card.get_by_label("Approve only if at most").fill("500")
-    card.get_by_role("button", name="Approve").click()
+    # The refusal moves the button, so a click can fall into its rest. A person would then click again.
+    for _ in range(3):
+        card.get_by_role("button", name="Approve").click()
+        page.wait_for_timeout(3000)
+        if "limit" in lab.text():
+            break
     assert lab.line("limit") == "limit 500.0"
 
 
